@@ -432,15 +432,14 @@ fn raft(reader: &mut Reader<'_>) -> RaftConfig {
         snapshot_entries: reader.number("raft.snapshot_entries"),
         kept_entries: reader.number("raft.kept_entries"),
     };
-    // Two heartbeats and a tick: a leader looks at its heartbeat once a tick, 13/64 of the interval, and the one that a
-    // write made superfluous (heartbeat_min_interval, which is the interval) is missing besides.
+    // A write can make one heartbeat superfluous, so two intervals can pass. The margin is for timers that fire late.
     let silence = config.heartbeat_interval * 2 + config.heartbeat_interval * 13 / 64;
     if silence >= config.election_timeout_min {
         reader.conflict(
             "raft.election_timeout_min",
             format!(
                 "raft.election_timeout_min {} must exceed the longest gap between a healthy leader's heartbeats, {} \
-                 (two raft.heartbeat_interval of {} and a tick of 13/64 of it)",
+                 (two raft.heartbeat_interval of {} and a margin of 13/64 of it)",
                 show_time(config.election_timeout_min),
                 show_time(silence),
                 show_time(config.heartbeat_interval),

@@ -61,7 +61,7 @@ fn numbers_of_consensus_must_fit_together() {
         &[
             "f.toml:5: raft.election_timeout_min 600ms must exceed the longest gap between a healthy leader's \
            heartbeats, 705ms \
-           (two raft.heartbeat_interval of 320ms and a tick of 13/64 of it); raise the timeout or lower the interval",
+           (two raft.heartbeat_interval of 320ms and a margin of 13/64 of it); raise the timeout or lower the interval",
         ],
     );
 }

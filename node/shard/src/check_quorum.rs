@@ -1,8 +1,8 @@
 //! Suspends the appends of a leader that has lost its quorum, so that the other replicas can elect a new one.
 //!
 //! An openraft leader does not step down when its lease expires, and every append that still reaches a follower makes
-//! that follower refuse votes. openraft's `quorum_loss_probe_interval` does not fit: it stops heartbeats but not
-//! retried entries, and it would silence every dormant leader, which wakes with an expired lease.
+//! that follower refuse votes. openraft's `quorum_loss_probe_interval` does not fit: it would silence every dormant
+//! leader, which wakes with an expired lease.
 //!
 //! Time is counted in passes of the node's watch (`vouch.rs`), so a pause of this process is not a loss of quorum.
 

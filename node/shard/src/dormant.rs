@@ -198,9 +198,16 @@ impl ShardHandle {
         }
         state.mode = Mode::Awake;
         state.unused_since = Instant::now();
-        self.raft().runtime_config().tick(true);
+        self.run_timers(true);
         telemetry::woke(why.reason());
         tracing::debug!(shard = %self.shard(), replica = self.replica(), reason = why.reason(), "woke");
+    }
+
+    /// openraft has one timer for a leader's heartbeats, and another for elections.
+    fn run_timers(&self, are_running: bool) {
+        let timers = self.raft().runtime_config();
+        timers.tick(are_running);
+        timers.elect(are_running);
     }
 
     /// Whether it sleeps as a leader.
@@ -265,7 +272,7 @@ impl ShardHandle {
 
     fn sleep_locked(&self, state: &mut State, mode: Mode) {
         state.mode = mode;
-        self.raft().runtime_config().tick(false);
+        self.run_timers(false);
         telemetry::fell_asleep();
     }
 
@@ -408,7 +415,7 @@ fn is_settled(metrics: &RaftMetrics<Types>) -> bool {
     let membership = metrics.membership_config.membership();
     metrics.membership_config == metrics.committed_membership_config
         && membership.get_joint_config().len() == 1
-        && membership.learner_ids().next().is_none()
+        && membership.non_write_voter_ids().next().is_none()
 }
 
 /// Leads, and everybody has everything.

@@ -9,20 +9,19 @@ use bytes::Bytes;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::errors::RaftError;
 use openraft::impls::ProgressResponder;
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, VoteRequest, VoteResponse,
-};
+use openraft::raft::{AppendEntriesRequest, SnapshotResponse, TransferLeaderRequest, VoteRequest, VoteResponse};
 use openraft::{Raft, ReadPolicy};
 use tokio::time::timeout as within;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::state::outcome::Outcome;
 
+use crate::apply_backlog::ApplyBacklog;
 use crate::codec::Malformed;
 use crate::dormant::{Candidacy, Rest, Wake};
 use crate::error::{Fault, Indeterminate, ProposeError, Unavailable};
 use crate::hand_over::Outbox;
 use crate::machine::{Machine, build_snapshot};
-use crate::message::{Message, Reply, SnapshotHead};
+use crate::message::{AppendResponse, Message, Reply, SnapshotHead, VoteCall};
 use crate::ports::{CallKind, Clock, Frame, SnapshotFiles, StateStore};
 use crate::propose::{Admission, HybridClock, Proposal, read_error, stopped, write_error};
 use crate::snapshot_need::SnapshotNeed;
@@ -67,6 +66,7 @@ pub(crate) struct Inner {
     pub(crate) admission: Arc<Admission>,
     pub(crate) stamps: HybridClock,
     pub(crate) outbox: Arc<Outbox>,
+    pub(crate) apply_backlog: ApplyBacklog,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) closing: AtomicBool,
     /// A leader has lacked entries that are committed here, so this may be their only copy.
@@ -151,7 +151,6 @@ impl ShardHandle {
     /// share a round. Reading the tables afterwards is the caller's.
     pub async fn linearizable_read(&self, timeout: Duration) -> Result<ReadPoint, Unavailable> {
         let sleep = self.used();
-        self.rest().signals.begin_read();
         match within(timeout, self.inner.raft.ensure_linearizable(ReadPolicy::ReadIndex)).await {
             Ok(Ok(read)) => {
                 if let Some(sleep) = sleep {
@@ -196,12 +195,17 @@ impl ShardHandle {
             CallKind::Append => {
                 let request = AppendEntriesRequest::from_bytes(&frame.body)?;
                 if let Some(why) = self.objection_to(&request) {
-                    return Ok(reply::<AppendEntriesResponse<Types>, _>(Err(why)));
+                    return Ok(reply::<AppendResponse, _>(Err(why)));
+                }
+                if !self.has_room_for(&request) {
+                    return Ok(reply::<AppendResponse, _>(Err(
+                        "too many committed entries wait for apply",
+                    )));
                 }
                 let _under_way = self.append_begins();
-                let answer: Result<AppendEntriesResponse<Types>, _> = raft.append_entries(request).await;
+                let answer = raft.append_entries(request).await.map(AppendResponse::from);
                 // One that leads no longer wakes nobody.
-                if matches!(&answer, Ok(answer) if !matches!(answer, AppendEntriesResponse::HigherVote(_))) {
+                if matches!(&answer, Ok(answer) if !matches!(answer, AppendResponse::HigherVote(_))) {
                     if frame.alone {
                         self.wake_for(Wake::Message);
                     } else {
@@ -211,8 +215,8 @@ impl ShardHandle {
                 reply(answer)
             }
             CallKind::Vote | CallKind::PreVote => {
-                let request = VoteRequest::from_bytes(&frame.body)?;
-                self.answer_candidate(frame.kind, request).await
+                let call = VoteCall::from_bytes(&frame.body)?;
+                self.answer_candidate(frame.kind, call).await
             }
             CallKind::TransferLeader => {
                 let request = TransferLeaderRequest::from_bytes(&frame.body)?;
@@ -245,9 +249,16 @@ impl ShardHandle {
         self.inner.has_diverged.load(Ordering::Relaxed).then_some(DIVERGED)
     }
 
-    async fn answer_candidate(&self, kind: CallKind, request: VoteRequest<Types>) -> Bytes {
+    fn has_room_for(&self, request: &AppendEntriesRequest<Types>) -> bool {
+        let metrics = self.inner.raft.metrics();
+        let applied = metrics.borrow_watched().last_applied.map(|last| last.index);
+        let committed = metrics.borrow_watched().local_committed.map(|last| last.index);
+        self.inner.apply_backlog.admit(&request.entries, applied, committed)
+    }
+
+    async fn answer_candidate(&self, kind: CallKind, call: VoteCall) -> Bytes {
         let refused = "the shard is dormant, and its leader's node is alive";
-        match self.judge(request.vote.leader_id.node_id, request.leadership_transfer) {
+        match self.judge(call.vote.leader_id.node_id, call.is_leader_transfer) {
             Candidacy::Judge => {}
             Candidacy::Refuse => return reply::<VoteResponse<Types>, _>(Err(refused)),
             Candidacy::RefuseAndSpeak => {
@@ -255,8 +266,15 @@ impl ShardHandle {
                 return reply::<VoteResponse<Types>, _>(Err(refused));
             }
         }
+        let mut request = VoteRequest::new(call.vote, call.last_log_id);
         if kind == CallKind::PreVote {
             return reply(self.inner.raft.pre_vote(request).await);
+        }
+        if call.is_leader_transfer {
+            // openraft waives the lease only for a transfer by the leader that this voter follows, and the wire names no leader. So
+            // every transfer counts as that leader's. A stale one can cost an election, but no read, because none relies on the lease.
+            let followed = self.inner.raft.with_raft_state(|state| *state.vote_ref());
+            request.leadership_transfer_from = followed.await.ok();
         }
         let answer = self.inner.raft.vote(request).await;
         if matches!(&answer, Ok(answer) if answer.vote_granted) {

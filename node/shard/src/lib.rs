@@ -4,6 +4,7 @@
 //!
 //! Traps of openraft and the reasons of the settings: docs/develop/design/replication.md and `settings.rs`.
 
+mod apply_backlog;
 mod check_quorum;
 mod codec;
 mod consensus;
@@ -11,7 +12,6 @@ mod dormant;
 mod error;
 mod hand_over;
 mod handle;
-mod heartbeat;
 mod machine;
 mod membership;
 mod message;

@@ -1,7 +1,9 @@
-//! Who is in a shard and who leads it. Changes are made by the leader only, one at a time, and by joint consensus: each
-//! is finished or left in a state from which the next leader goes on with the same call.
+//! Who is in a shard and who leads it. Changes are made by the leader only, one at a time: each is finished or left in
+//! a state from which the next leader goes on with the same call. openraft uses joint consensus, unless every old quorum intersects
+//! every new one.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver;
@@ -51,7 +53,16 @@ impl ShardHandle {
         within: Duration,
     ) -> Result<(), ProposeError> {
         self.wake(within).await?;
-        match timeout(within, self.raft().change_membership(change, retain)).await {
+        let steps = async {
+            let membership = Arc::clone(&self.raft().metrics().borrow_watched().membership_config);
+            if let Some(voters) = joint_to_finish(membership.membership().get_joint_config(), &change) {
+                self.raft()
+                    .change_membership(ChangeMembers::ReplaceAllVoters(voters), true)
+                    .await?;
+            }
+            self.raft().change_membership(change, retain).await
+        };
+        match timeout(within, steps).await {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(openraft::errors::RaftError::APIError(error))) => Err(write_error(error)),
             Ok(Err(openraft::errors::RaftError::Fatal(fatal))) => Err(stopped(&fatal).into()),
@@ -129,5 +140,35 @@ impl ShardHandle {
 
     fn leader_hint(&self) -> Member {
         self.status().leader.map(|(_, member)| member).unwrap_or_default()
+    }
+}
+
+/// The target of an interrupted change, if that must be finished before `change`.
+///
+/// openraft would add one more set of voters to the joint configuration. Each set needs its own majority, and the log's codec refuses
+/// more than four. A change to one of the present sets is exempt, so that it can leave out a set whose majority is lost.
+fn joint_to_finish(
+    voter_sets: &[BTreeSet<ReplicaId>],
+    change: &ChangeMembers<ReplicaId, Member>,
+) -> Option<BTreeSet<ReplicaId>> {
+    let ends_joint = matches!(change, ChangeMembers::ReplaceAllVoters(voters) if voter_sets.contains(voters));
+    if voter_sets.len() < 2 || ends_joint {
+        return None;
+    }
+    voter_sets.last().cloned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_joint_configuration_never_gains_a_third_set_of_voters() {
+        let joint = [BTreeSet::from([1, 2, 3]), BTreeSet::from([1, 2, 4])];
+        let to = |voters: [ReplicaId; 3]| ChangeMembers::ReplaceAllVoters(BTreeSet::from(voters));
+        assert_eq!(joint_to_finish(&joint, &to([1, 5, 6])).as_ref(), joint.last());
+        assert_eq!(joint_to_finish(&joint, &to([1, 2, 3])), None);
+        assert_eq!(joint_to_finish(&joint, &to([1, 2, 4])), None);
+        assert_eq!(joint_to_finish(&joint[..1], &to([1, 5, 6])), None);
     }
 }

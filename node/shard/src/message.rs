@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderError, TransferLeaderRequest,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderError, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use waggle_domain::cluster::meta::ShardId;
@@ -11,7 +11,7 @@ use waggle_domain::cluster::meta::ShardId;
 use crate::codec::{Input, Malformed, put_entry, put_log_id, put_membership, put_option, put_u32, put_u64, put_vote};
 use crate::dormant::Point;
 use crate::ports::{CallKind, Frame};
-use crate::types::{ReplicaId, SnapshotMeta, StoredMembership, Types, Vote};
+use crate::types::{LogId, ReplicaId, SnapshotMeta, StoredMembership, Types, Vote};
 use crate::vouch::VOUCHED_MAX;
 
 /// Most entries in one message; openraft's own limit is 300.
@@ -109,7 +109,28 @@ impl Message for AppendEntriesRequest<Types> {
     }
 }
 
-impl Message for AppendEntriesResponse<Types> {
+/// The response to an append. Unlike openraft's result, it repeats no log ID of the request, and has no conflict hint.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum AppendResponse {
+    Success,
+    /// The follower has only the entries up to this one. No release sends it.
+    PartialSuccess(Option<LogId>),
+    Conflict,
+    HigherVote(Vote),
+}
+
+impl From<AppendResult<Types>> for AppendResponse {
+    fn from(result: AppendResult<Types>) -> Self {
+        match result {
+            // A follower takes all entries of a request, or none.
+            Ok(_) => Self::Success,
+            Err(AppendError::Conflict { .. }) => Self::Conflict,
+            Err(AppendError::HigherVote(vote)) => Self::HigherVote(vote),
+        }
+    }
+}
+
+impl Message for AppendResponse {
     fn put(&self, out: &mut Vec<u8>) {
         match self {
             Self::Success => out.push(0),
@@ -136,17 +157,37 @@ impl Message for AppendEntriesResponse<Types> {
     }
 }
 
-impl Message for VoteRequest<Types> {
+/// A request for a vote or a pre-vote. Unlike openraft's, it says only that a leader asked for the election, and not which.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct VoteCall {
+    pub(crate) vote: Vote,
+    pub(crate) last_log_id: Option<LogId>,
+    pub(crate) is_leader_transfer: bool,
+}
+
+impl From<VoteRequest<Types>> for VoteCall {
+    fn from(request: VoteRequest<Types>) -> Self {
+        Self {
+            vote: request.vote,
+            last_log_id: request.last_log_id,
+            is_leader_transfer: request.leadership_transfer_from.is_some(),
+        }
+    }
+}
+
+impl Message for VoteCall {
     fn put(&self, out: &mut Vec<u8>) {
         put_vote(out, &self.vote);
         put_option(out, self.last_log_id.as_ref(), put_log_id);
-        out.push(u8::from(self.leadership_transfer));
+        out.push(u8::from(self.is_leader_transfer));
     }
 
     fn read(input: &mut Input<'_>) -> Result<Self, Malformed> {
-        let mut request = Self::new(input.vote()?, input.option(Input::log_id)?);
-        request.leadership_transfer = input.flag()?;
-        Ok(request)
+        Ok(Self {
+            vote: input.vote()?,
+            last_log_id: input.option(Input::log_id)?,
+            is_leader_transfer: input.flag()?,
+        })
     }
 }
 
@@ -346,7 +387,7 @@ mod tests {
     use openraft::vote::RaftLeaderId;
 
     use super::*;
-    use crate::types::{LeaderId, LogEntry, LogId};
+    use crate::types::{LeaderId, LogEntry};
 
     fn vote() -> Vote {
         Vote {
@@ -368,8 +409,30 @@ mod tests {
     }
 
     #[test]
+    fn votes_and_append_responses_keep_their_released_bytes() {
+        let leader = [3_u64.to_le_bytes(), 2_u64.to_le_bytes()].concat();
+        let vote_bytes = [&leader[..], &[1]].concat();
+        let mut request = VoteRequest::new(vote(), Some(log_id()));
+        request.leadership_transfer_from = Some(vote());
+        let expected = [&vote_bytes[..], &[1], &leader[..], &41_u64.to_le_bytes(), &[1]].concat();
+        assert_eq!(VoteCall::from(request).to_bytes(), expected);
+
+        let conflict = AppendError::Conflict {
+            log_id: log_id(),
+            hint: None,
+        };
+        for (result, expected) in [
+            (Ok(Some(log_id())), vec![0]),
+            (Err(conflict), vec![2]),
+            (Err(AppendError::HigherVote(vote())), [&[3], &vote_bytes[..]].concat()),
+        ] {
+            assert_eq!(AppendResponse::from(result).to_bytes(), expected);
+        }
+    }
+
+    #[test]
     fn messages_read_back() {
-        check(VoteRequest::<Types>::new(vote(), Some(log_id())));
+        check(VoteCall::from(VoteRequest::new(vote(), Some(log_id()))));
         let vouched = |shard| Vouched {
             shard: ShardId(shard),
             from: 7,
@@ -391,8 +454,8 @@ mod tests {
         });
         check(Reply(Ok(VoteResponse::<Types>::new(vote(), None, true))));
         check(Reply::<VoteResponse<Types>>(Err("halted".to_owned())));
-        check(AppendEntriesResponse::<Types>::PartialSuccess(Some(log_id())));
-        check(AppendEntriesResponse::<Types>::HigherVote(vote()));
+        check(AppendResponse::PartialSuccess(Some(log_id())));
+        check(AppendResponse::HigherVote(vote()));
         check(TransferLeaderRequest::<Types>::new(vote(), 2, Some(log_id())));
         check::<TransferLeaderResponse<Types>>(Err(TransferLeaderError::LogNotFlushed {
             expected: Some(log_id()),
@@ -425,7 +488,7 @@ mod tests {
         };
         assert!(!heartbeat.frame(CallKind::Append).has_entries());
         assert!(
-            !VoteRequest::<Types>::new(vote(), None)
+            !VoteCall::from(VoteRequest::new(vote(), None))
                 .frame(CallKind::Vote)
                 .has_entries()
         );

@@ -1,13 +1,12 @@
 //! openraft's network over the [`Wire`] port. All calls are implemented: openraft's default for pre-vote grants without
 //! asking, and its default for streamed appends waits for each answer before it sends the next.
 
-mod ack_gate;
 mod reversion;
 
 use std::future::Future;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -19,17 +18,15 @@ use openraft::errors::{
 };
 use openraft::network::{RPCOption, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+    VoteRequest, VoteResponse,
 };
-use parking_lot::Mutex;
 use waggle_domain::cluster::meta::ShardId;
 
-use crate::message::{Message, Reply, SnapshotHead};
+use crate::message::{AppendResponse, Message, Reply, SnapshotHead, VoteCall};
 use crate::ports::{CallKind, Target, Wire, WireError};
 use crate::state_files::SnapshotData;
 use crate::types::{LogId, Member, ReplicaId, Types, Vote};
-use ack_gate::AckGate;
 use reversion::Acknowledgements;
 
 /// Appends in flight to one follower. Each holds up to 300 entries or the byte cap of a log read.
@@ -56,19 +53,7 @@ pub(crate) struct LeaderSignals {
     pub(crate) alone: AtomicBool,
     /// No appends may be sent: see `check_quorum.rs`.
     pub(crate) suspended: AtomicBool,
-    read_epoch: AtomicU64,
     pub(crate) acknowledgements: Acknowledgements,
-}
-
-impl LeaderSignals {
-    /// Must precede every ReadIndex request to openraft: see `network/ack_gate.rs`.
-    pub(crate) fn begin_read(&self) {
-        self.read_epoch.fetch_add(1, Ordering::SeqCst);
-    }
-
-    fn read_epoch(&self) -> u64 {
-        self.read_epoch.load(Ordering::SeqCst)
-    }
 }
 
 /// Makes connections of one replica to the others of its shard.
@@ -77,15 +62,23 @@ pub(crate) struct Network {
     from: ReplicaId,
     wire: Arc<dyn Wire>,
     signals: Arc<LeaderSignals>,
+    heartbeat_timeout: Duration,
 }
 
 impl Network {
-    pub(crate) fn new(shard: ShardId, from: ReplicaId, wire: &Arc<dyn Wire>, signals: Arc<LeaderSignals>) -> Self {
+    pub(crate) fn new(
+        shard: ShardId,
+        from: ReplicaId,
+        wire: &Arc<dyn Wire>,
+        signals: Arc<LeaderSignals>,
+        heartbeat_timeout: Duration,
+    ) -> Self {
         Self {
             shard,
             from,
             wire: Arc::clone(wire),
             signals,
+            heartbeat_timeout,
         }
     }
 }
@@ -104,13 +97,14 @@ impl RaftNetworkFactory<Types> for Network {
             target,
             wire: Arc::clone(&self.wire),
             signals: Arc::clone(&self.signals),
-            for_heartbeats: false,
+            // For commit notices, too: the follower responds to them only after it has synced the entries before.
+            append_timeout: APPEND_TIME_MAX.max(self.heartbeat_timeout),
         }
     }
 
     async fn new_heartbeat_client(&mut self, target: ReplicaId, node: &Member) -> Connection {
         let mut connection = self.new_client(target, node).await;
-        connection.for_heartbeats = true;
+        connection.append_timeout = self.heartbeat_timeout;
         connection
     }
 }
@@ -120,7 +114,8 @@ pub(crate) struct Connection {
     target: Target,
     wire: Arc<dyn Wire>,
     signals: Arc<LeaderSignals>,
-    for_heartbeats: bool,
+    /// It replaces the timeout that openraft passes, which is only the heartbeat interval.
+    append_timeout: Duration,
 }
 
 impl Connection {
@@ -146,25 +141,37 @@ impl Connection {
     fn append(
         &self,
         request: &AppendEntriesRequest<Types>,
-        timeout: Duration,
-    ) -> impl Future<Output = Result<AppendEntriesResponse<Types>, RpcError>> + Send + use<> {
-        let (signals, shard, follower) = (Arc::clone(&self.signals), self.target.shard, self.target.to);
-        let (vote, last) = (request.vote, last_log_id(request));
-        let must_accept = signals.acknowledgements.covers(follower, vote, request.prev_log_id);
-        let answer = self.call(CallKind::Append, request, timeout);
+    ) -> impl Future<Output = Result<AppendResult<Types>, RpcError>> + Send + use<> {
+        let signals = Arc::clone(&self.signals);
+        let shard = self.target.shard;
+        let follower = self.target.to;
+        let vote = request.vote;
+        let previous = request.prev_log_id;
+        let last = last_log_id(request);
+        let must_accept = signals.acknowledgements.covers(follower, vote, previous);
+        let response = self.call(CallKind::Append, request, self.append_timeout);
         async move {
-            let answer: AppendEntriesResponse<Types> = answer.await?;
-            match answer {
-                AppendEntriesResponse::Success => signals.acknowledgements.accepted(follower, vote, last),
-                AppendEntriesResponse::Conflict if must_accept => {
+            match response.await? {
+                AppendResponse::Success => {
+                    signals.acknowledgements.accepted(follower, vote, last);
+                    Ok(Ok(last))
+                }
+                AppendResponse::PartialSuccess(matched) => Ok(Ok(matched)),
+                AppendResponse::HigherVote(higher) => Ok(Err(AppendError::HigherVote(higher))),
+                AppendResponse::Conflict if must_accept => {
                     if signals.acknowledgements.rejected(follower, vote) {
                         tracing::warn!(%shard, follower, "a follower has lost entries that it had acknowledged");
                     }
-                    return Err(unreachable_because("the follower's log went back".to_owned()));
+                    Err(unreachable_because("the follower's log went back".to_owned()))
                 }
-                _ => {}
+                AppendResponse::Conflict => match previous {
+                    Some(log_id) => Ok(Err(AppendError::Conflict { log_id, hint: None })),
+                    // No entry precedes the first, so the response is invalid.
+                    None => Err(unreachable_because(
+                        "the follower reports a conflict before the first entry".to_owned(),
+                    )),
+                },
             }
-            Ok(answer)
         }
     }
 }
@@ -175,67 +182,47 @@ impl RaftNetworkV2<Types> for Connection {
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<Types>,
-        option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RpcError> {
-        self.append(&rpc, option.soft_ttl()).await
+        _option: RPCOption,
+    ) -> Result<AppendResult<Types>, RpcError> {
+        self.append(&rpc).await
     }
 
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
-        option: RPCOption,
-    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<Types>, RpcError>>, RpcError>>
+        _option: RPCOption,
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<Types>, RpcError>>, RpcError>>
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
         let connection = &*self;
-        let timeout = if connection.for_heartbeats {
-            // Just before openraft drops the call, so that the transport sees the timeout.
-            option.hard_ttl() * 15 / 16
-        } else {
-            // Commit notices, too: the follower responds to them only after it has synced the entries before.
-            APPEND_TIME_MAX.max(option.hard_ttl())
-        };
-        let gate = Arc::new(Mutex::new(AckGate::default()));
-        let input = {
-            let (gate, signals) = (Arc::clone(&gate), Arc::clone(&connection.signals));
-            input.inspect(move |rpc| gate.lock().generated(last_log_id(rpc), signals.read_epoch()))
-        };
         // The frame enters the wire inside of `map`, in the order of the stream; only the answers are waited for
         // together.
         let answers = without_lone_notices(input)
             .map(move |rpc| {
-                let (previous, last) = (rpc.prev_log_id, last_log_id(&rpc));
-                let epoch = connection.signals.read_epoch();
-                let answer = connection.append(&rpc, timeout);
-                async move { (previous, last, epoch, answer.await) }
+                let last = last_log_id(&rpc);
+                let answer = connection.append(&rpc);
+                async move { (last, answer.await) }
             })
             .buffered(APPENDS_IN_FLIGHT_MAX)
-            // No buffering from here on: openraft must see a result before it generates another request.
-            .scan(false, move |ended, (previous, last, epoch, answer)| {
+            .scan(false, |ended, (last, result)| {
                 if *ended {
                     return std::future::ready(None);
                 }
-                let result = stream_result(previous, last, answer);
                 // After a conflict, a higher vote, a partial success or an error what follows was sent in vain.
                 *ended = !matches!(&result, Ok(Ok(matched)) if *matched == last);
-                let reported = if *ended {
-                    Some(result)
-                } else {
-                    gate.lock().acknowledged(last, epoch).map(Ok).map(Ok)
-                };
-                std::future::ready(Some(reported))
-            })
-            .filter_map(std::future::ready);
+                std::future::ready(Some(result))
+            });
         std::future::ready(Ok(answers.boxed())).boxed()
     }
 
     async fn vote(&mut self, rpc: VoteRequest<Types>, option: RPCOption) -> Result<VoteResponse<Types>, RpcError> {
-        self.call(CallKind::Vote, &rpc, option.soft_ttl()).await
+        self.call(CallKind::Vote, &VoteCall::from(rpc), option.soft_ttl()).await
     }
 
     async fn pre_vote(&mut self, rpc: VoteRequest<Types>, option: RPCOption) -> Result<VoteResponse<Types>, RpcError> {
-        self.call(CallKind::PreVote, &rpc, option.soft_ttl()).await
+        self.call(CallKind::PreVote, &VoteCall::from(rpc), option.soft_ttl())
+            .await
     }
 
     async fn full_snapshot(
@@ -247,14 +234,14 @@ impl RaftNetworkV2<Types> for Connection {
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         let sending = async {
             // Nobody writes files for a node that is away.
-            let greeting = AppendEntriesRequest {
+            let greeting = AppendEntriesRequest::<Types> {
                 vote,
                 prev_log_id: None,
                 entries: Vec::new(),
                 leader_commit: None,
             };
             let timeout = GREETING_TIME_MAX.min(option.soft_ttl());
-            if let AppendEntriesResponse::HigherVote(higher) = self.call(CallKind::Append, &greeting, timeout).await? {
+            if let AppendResponse::HigherVote(higher) = self.call(CallKind::Append, &greeting, timeout).await? {
                 return Ok(SnapshotResponse::new(higher));
             }
             let (meta, files, _sending) = match snapshot.snapshot {
@@ -312,21 +299,6 @@ where
     })
 }
 
-fn stream_result(
-    previous: Option<LogId>,
-    last: Option<LogId>,
-    answer: Result<AppendEntriesResponse<Types>, RpcError>,
-) -> Result<StreamAppendResult<Types>, RpcError> {
-    let answer = answer?;
-    if answer.is_conflict() && previous.is_none() {
-        // Nothing lies before the first entry, so nothing can conflict there: the follower talks nonsense.
-        return Err(unreachable_because(
-            "the follower reports a conflict before the first entry".to_owned(),
-        ));
-    }
-    Ok(answer.into_stream_result(previous, last))
-}
-
 fn read_answer<A: Message>(target: &Target, kind: CallKind, answer: Result<Bytes, WireError>) -> Result<A, RpcError> {
     let bytes = answer.map_err(|error| match error {
         WireError::Unreachable(_) => RPCError::Unreachable(Unreachable::new(&error)),
@@ -358,7 +330,8 @@ fn unreachable_because(why: String) -> RpcError {
 const fn action(kind: CallKind) -> RPCTypes {
     match kind {
         CallKind::Append | CallKind::Vouch => RPCTypes::AppendEntries,
-        CallKind::Vote | CallKind::PreVote => RPCTypes::Vote,
+        CallKind::Vote => RPCTypes::Vote,
+        CallKind::PreVote => RPCTypes::PreVote,
         CallKind::TransferLeader => RPCTypes::TransferLeader,
         CallKind::Snapshot => RPCTypes::InstallSnapshot,
     }

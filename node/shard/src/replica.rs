@@ -1,9 +1,6 @@
 //! Starts and stops the replicas of a node.
 //!
-//! A shard with one voter elects itself at once: nobody else could win, so no timeout is waited for. openraft would do
-//! the same at its first tick, one to two ticks (40 to 80 ms) later; `trigger().elect` saves that. Taking the office
-//! back without a vote (`enable_leader_restore`) would be faster by one synced write, but a restarted leader could then
-//! serve a state from before the crash.
+//! A shard with one voter elects itself at its start, because no other replica could win.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64};
@@ -19,6 +16,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tracing::Instrument;
 use waggle_domain::cluster::meta::ShardId;
 
+use crate::apply_backlog::ApplyBacklog;
 use crate::codec::Malformed;
 use crate::consensus::{build, elect_single_voter, ends, is_member, stop};
 use crate::dormant::Rest;
@@ -31,7 +29,7 @@ use crate::propose::{Admission, HybridClock};
 use crate::settings::Settings;
 use crate::types::{Member, ReplicaId};
 use crate::vouch::{self, Neighbours};
-use crate::{heartbeat, snapshot_need, telemetry};
+use crate::{snapshot_need, telemetry};
 
 const READY_POLL: Duration = Duration::from_millis(20);
 
@@ -143,8 +141,6 @@ impl Shards {
         keepers.spawn(telemetry::sample(all(&handles)).instrument(span.clone()));
         let snapshots = snapshot_need::trigger(all(&handles), settings.snapshot_after_entries);
         keepers.spawn(snapshots.instrument(span));
-        let heartbeats = heartbeat::run(all(&handles), settings.heartbeat_interval);
-        keepers.spawn(heartbeats.instrument(tracing::info_span!("shard_heartbeat")));
         let neighbours = Arc::new(Neighbours::new(&settings));
         let found = Arc::clone(&handles);
         let vouching = vouch::keep(
@@ -277,7 +273,8 @@ async fn start_replica<S: Storage>(
     };
 
     let rest = Rest::new();
-    let network = Network::new(shard, replica, &ports.wire, Arc::clone(&rest.signals));
+    let signals = Arc::clone(&rest.signals);
+    let network = Network::new(shard, replica, &ports.wire, signals, settings.heartbeat_timeout());
     let raft_config = Arc::new(settings.config(shard.to_string())?);
     let raft = build(replica, raft_config, network, log, machine)
         .await
@@ -320,6 +317,7 @@ async fn start_replica<S: Storage>(
         admission: Arc::new(Admission::new(Arc::clone(settings))),
         stamps: HybridClock::default(),
         outbox: Arc::default(),
+        apply_backlog: ApplyBacklog::default(),
         clock: Arc::clone(&ports.clock),
         closing: AtomicBool::new(false),
         has_diverged: AtomicBool::new(false),

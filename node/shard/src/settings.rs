@@ -57,15 +57,21 @@ impl Default for Settings {
 }
 
 impl Settings {
+    /// How long a heartbeat waits for its response, and so the longest usable round trip: 400 ms by default. openraft sends a follower
+    /// no other heartbeat meanwhile, so after a lost one the next must still leave within the election timeout.
+    pub(crate) fn heartbeat_timeout(&self) -> Duration {
+        self.election_timeout.0.saturating_sub(self.heartbeat_interval / 2) * 4 / 5
+    }
+
     pub(crate) fn config(&self, name: String) -> Result<Config, StartError> {
         let (election_timeout_min, election_timeout_max) =
             (millis(self.election_timeout.0), millis(self.election_timeout.1));
         let heartbeat_interval = millis(self.heartbeat_interval);
-        let tick = heartbeat_interval * 13 / 64;
-        if heartbeat_interval * 2 + tick >= election_timeout_min {
+        // The margin is for timers that fire late. waggle-config checks the same relation.
+        let two_heartbeats = heartbeat_interval * 2 + heartbeat_interval * 13 / 64;
+        if two_heartbeats >= election_timeout_min {
             return Err(StartError::Settings(format!(
-                "two heartbeat intervals and a tick ({} ms) must be shorter than the shortest election timeout ({election_timeout_min} ms)",
-                heartbeat_interval * 2 + tick
+                "two heartbeat intervals and a margin ({two_heartbeats} ms) must be shorter than the shortest election timeout ({election_timeout_min} ms)"
             )));
         }
         if self.command_bytes_max > self.proposal_bytes_max {
@@ -74,21 +80,16 @@ impl Settings {
                 self.command_bytes_max, self.proposal_bytes_max
             )));
         }
-        let heartbeat_min_interval = heartbeat_interval / 2;
-        // About the longest that openraft accepts: with a tick (13/64 of it) and the minimum interval it must stay below
-        // the election timeout. 400 ms by default.
-        let heartbeat_timeout = (election_timeout_min - heartbeat_min_interval) * 4 / 5;
         let config = Config {
             cluster_name: name,
             election_timeout_min,
             election_timeout_max,
-            // Also the timeout of a heartbeat, and so the longest usable round trip. heartbeat.rs keeps the interval.
-            heartbeat_interval: heartbeat_timeout,
+            heartbeat_interval,
             // No heartbeats while writes flow.
-            heartbeat_min_interval: Some(heartbeat_min_interval),
+            heartbeat_min_interval: Some(heartbeat_interval / 2),
             // A node that returns must not disturb a healthy leader.
             enable_pre_vote: Some(true),
-            // Apply is not synced: a restarted leader that took its office back without a vote could serve old state.
+            // A restarted leader would campaign without a pre-vote, and its higher term would depose its healthy successor.
             enable_leader_restore: Some(false),
             // A follower whose log went back has lost its votes too, so it is replaced: see network/reversion.rs.
             allow_log_reversion: Some(false),
@@ -97,8 +98,6 @@ impl Settings {
             max_payload_entries: 300,
             // Entries alone say nothing about what a snapshot costs: see snapshot_need.rs.
             snapshot_policy: SnapshotPolicy::Never,
-            // More than the distance between snapshots, else a follower is sent a snapshot that it does not need.
-            replication_lag_threshold: self.snapshot_after_entries + self.log_entries_kept,
             max_in_snapshot_log_to_keep: self.log_entries_kept,
             // Purge by range, not entry by entry.
             purge_batch_size: 512,
@@ -138,7 +137,7 @@ mod tests {
             .expect_err("660 ms are longer than 600");
         assert_eq!(
             error.to_string(),
-            "the Raft settings are invalid: two heartbeat intervals and a tick (660 ms) must be shorter than the \
+            "the Raft settings are invalid: two heartbeat intervals and a margin (660 ms) must be shorter than the \
              shortest election timeout (600 ms)"
         );
     }

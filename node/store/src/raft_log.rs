@@ -166,7 +166,8 @@ impl RaftLogReader<Types> for RaftLog {
         self.read(start..end, READ_BYTES_MAX).await
     }
 
-    /// In pieces: what a replica has to catch up with after a restart may be larger than memory should be.
+    /// In pieces, so that no single read holds a blocking thread for long. openraft collects them, and a follower limits how much
+    /// that can be (`apply_backlog.rs` in waggle-shard).
     async fn entries_stream<R>(&mut self, range: R) -> impl Stream<Item = Result<LogEntry, io::Error>> + Send
     where
         R: RangeBounds<u64> + Clone + Debug + Send,

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio_stream::wrappers::ReceiverStream;
 use waggle_shard::{CallKind, Frame, Shards, SnapshotFiles, Target, Wire, WireError};
 
@@ -24,6 +24,8 @@ pub(crate) struct Links {
     pub(crate) cut: Mutex<BTreeSet<(u64, u64)>>,
     /// The delay of every response.
     pub(crate) round_trip: Mutex<Duration>,
+    /// The nodes whose responses are held back, until they leave this set.
+    pub(crate) held: watch::Sender<BTreeSet<u64>>,
     streams: Mutex<HashMap<(u64, u64), mpsc::Sender<Call>>>,
     /// Messages that were sent, from, to, kind; arrived or not.
     sent: Mutex<HashMap<(u64, u64, u32), usize>>,
@@ -102,6 +104,7 @@ impl Links {
         if !round_trip.is_zero() {
             tokio::time::sleep(round_trip).await;
         }
+        drop(self.held.subscribe().wait_for(|held| !held.contains(&to)).await);
         if !self.is_cut(to, from) {
             let _ = answer.send(said.map_err(WireError::Unreachable));
         }

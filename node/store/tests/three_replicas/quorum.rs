@@ -1,9 +1,10 @@
 //! A healthy majority serves, whatever the links of the leader do.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use waggle_domain::cluster::meta::ShardId;
-use waggle_shard::Settings;
+use waggle_shard::{Settings, ShardHandle};
 
 use super::cluster::{Cluster, NODES, node_of, settings, until};
 use crate::raft_support::{TIMEOUT, create_tenant};
@@ -67,5 +68,78 @@ async fn dormant_shards_wake_and_serve_over_slow_links_with_the_default_timeouts
             .unwrap();
         cluster.leader(ShardId(2)).linearizable_read(TIMEOUT).await.unwrap();
     }
+    cluster.stop().await;
+}
+
+/// A cluster that stays awake, and a leader whose followers have its whole log.
+async fn settled_leader() -> (Cluster, ShardHandle) {
+    let cluster = Cluster::start_with(Settings {
+        dormant_after: None,
+        ..Settings::default()
+    })
+    .await;
+    cluster.write(SHARD, 1).await;
+    let leader = cluster.leader(SHARD);
+    until("the followers have the log", || has_replicated(&cluster, &leader)).await;
+    (cluster, leader)
+}
+
+fn has_replicated(cluster: &Cluster, leader: &ShardHandle) -> bool {
+    let last = leader.status().last_index;
+    cluster.handles(SHARD).iter().all(|it| it.status().last_index >= last)
+}
+
+/// The first response commits the entry, so the leader sends the other follower a commit notice. That follower's response to the
+/// entry ends at the same log ID, and must not be taken for a response to the notice.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn responses_from_before_a_read_do_not_confirm_it() {
+    let (cluster, leader) = settled_leader().await;
+    let links = &cluster.links;
+    let followers: Vec<u64> = NODES.into_iter().filter(|node| *node != node_of(&leader)).collect();
+    let before = leader.status().last_index;
+    links.held.send_modify(|held| held.extend(&followers));
+    // The entry stays in the log after its caller has given up.
+    assert!(
+        leader
+            .propose(create_tenant(2), Duration::from_millis(50))
+            .await
+            .is_err()
+    );
+    until("the followers have the entry", || {
+        leader.status().last_index > before && has_replicated(&cluster, &leader)
+    })
+    .await;
+    links
+        .cut
+        .lock()
+        .unwrap()
+        .extend(NODES.map(|node| (node_of(&leader), node)));
+
+    let release = async {
+        for follower in &followers {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+            links.held.send_modify(|held| held.retain(|node| node != follower));
+        }
+    };
+    let (read, ()) = tokio::join!(leader.linearizable_read(Duration::from_secs(1)), release);
+    assert!(read.is_err(), "{read:?}");
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn any_change_of_members_finishes_an_interrupted_one() {
+    let (cluster, leader) = settled_leader().await;
+    let alone = BTreeSet::from([leader.replica()]);
+    cluster.links.held.send_modify(|held| held.extend(NODES));
+    assert!(leader.set_voters(alone, Duration::from_millis(50)).await.is_err());
+    cluster.links.held.send_modify(BTreeSet::clear);
+    until("the joint configuration is committed", || {
+        cluster.leader(SHARD).status().half_changed
+    })
+    .await;
+
+    let leader = cluster.leader(SHARD);
+    leader.remove_learners(BTreeSet::new(), TIMEOUT).await.unwrap();
+    until("one voter is left", || leader.status().voters == [leader.replica()]).await;
     cluster.stop().await;
 }
