@@ -1,102 +1,60 @@
 //! store_node: one memory as the caller gives it.
 
 mod copy;
+mod input;
+mod reply;
 pub(super) mod supersede;
 
 use std::sync::Arc;
 
-use waggle_config::limits::{METADATA_BYTES_MAX, SOURCE_PROMPT_BYTES_MAX};
+use waggle_config::limits::METADATA_BYTES_MAX;
+use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::kind::{Kind, Origin};
 use waggle_domain::base::scope::Scope;
 pub(crate) use waggle_domain::base::scope::namespace_of;
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::attributes::MemoryAttributes;
-use waggle_domain::graph::attributes::facts::{self, LineFacts};
+use waggle_domain::graph::attributes::facts;
 use waggle_domain::graph::memory::{Memory, Vector, VectorDraft};
-use waggle_domain::state::command::{NewMemory, Remember};
-use waggle_domain::state::outcome::{Outcome, StoredMemory};
+use waggle_domain::state::command::{NewMemory, NewTurn, Remember};
+use waggle_domain::state::outcome::{Outcome, Remembered, StoredMemory};
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_language::deleted::{is_deleted, unused_id};
 use waggle_proto::wire::{self, PossibleDuplicate, StoreMemoryReply, StoreMemoryRequest};
 use waggle_recall::briefing::is_suggestion;
 
-use super::{lines, prompt_links, views};
+use super::{lines, prompt_links, transcripts, views};
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::engine::embed::passages;
 use crate::error::CallError;
 use crate::plan::{self, Near};
+use reply::CommittedWrite;
 
 /// Longest label in bytes.
 pub(super) const LABEL_BYTES_MAX: usize = waggle_config::limits::LABEL_BYTES_MAX;
 /// Longest content in bytes.
 pub(super) const CONTENT_BYTES_MAX: usize = waggle_config::limits::CONTENT_BYTES_MAX;
 
-pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) -> Result<StoreMemoryReply, CallError> {
-    let call = Call::new(engine, request.context)?;
+pub(super) async fn handle(
+    engine: &Arc<Engine>,
+    mut request: StoreMemoryRequest,
+) -> Result<StoreMemoryReply, CallError> {
+    let call = Call::new(engine, request.context.take())?;
     call.check_leads()?;
-    let scope = wire::scope_of(request.scope)?;
+    let scope = wire::scope_of(request.scope.take())?;
     let now = engine.clock.wall();
-    check_text("label", &request.label, LABEL_BYTES_MAX)?;
-    check_text("content", &request.content, CONTENT_BYTES_MAX)?;
-    if request.source_prompt.len() > SOURCE_PROMPT_BYTES_MAX {
-        return Err(CallError::invalid(
-            "source_prompt",
-            format!("at most {SOURCE_PROMPT_BYTES_MAX} bytes"),
-        ));
-    }
-    let kind = kind_of(request.kind)?;
+    let kind = input::check(&request)?;
+
+    // Build the memory.
     let (vector, compared) = passages::for_write(&call, &request.label, &request.content).await;
     let mut meaning = Meaning::new(&request.label, &request.content, &compared);
     let replaced = supersede::checked(&call, &scope, &request.supersedes, &mut meaning).await?;
-    let mut tags = super::tags::of_new(&call, request.tags, request.attributes)?;
-    let facts = LineFacts::take_from_caller(&mut tags);
-    if call.stores_facts() {
-        tags.extend(facts.entries(&request.label, &request.content));
-    }
-    let attributes = MemoryAttributes::from_tags(&tags);
-    let is_rule = attributes.is_binding(kind);
-    if call.is_agent && !is_rule && attributes.branch().is_none() && super::tags::has_extension(&call) {
-        let branch = Box::pin(lines::recent_branch(&call, scope.clone()))
-            .await
-            .unwrap_or_default();
-        tags.extend(MemoryAttributes::default().on_branch(&branch).to_tags());
-    }
-    let given = plan::Given {
-        label: request.label,
-        content: request.content,
-        kind,
-        tags,
-        source_prompt: request.source_prompt,
-        metadata: checked_metadata(request.metadata)?,
-        valid_from: request.valid_from.map(Millis),
-        valid_to: request.valid_to.map(Millis),
-    };
+    let (given, attributes) = input::take_memory(&call, &scope, kind, &mut request).await?;
     let mut memory = plan::given(given, &call.principal.0, now, vector);
-    let mut continued = None;
-    if !request.copy_of.is_empty() {
-        let original = wire::memory_id("node_id", &request.copy_of)?;
-        continued = Box::pin(copy::prepare(
-            &call,
-            &scope,
-            original,
-            request.copied_version,
-            &mut memory,
-        ))
-        .await?;
-    }
-    if !request.stable_id.is_empty() {
-        let stable = wire::memory_id("stable_id", &request.stable_id)?;
-        let (project_key, statement, fresh) = (scope.project_key(), memory.statement.clone(), memory.id);
-        let reader = call.for_deletion_check(&scope.project);
-        let unused = reader.read(move |_, rows| {
-            Ok(unused_id(rows, stable, fresh).filter(|_| !is_deleted(rows, &project_key, &statement)))
-        });
-        let Some(id) = unused.await? else {
-            return Ok(StoreMemoryReply::default());
-        };
-        memory.id = id;
-    }
+    let continued = copy::prepare_if_asked(&call, &scope, &request, &mut memory).await?;
+    let Some(id) = input::id_for(&call, &scope, &memory, &request.stable_id).await? else {
+        return Ok(StoreMemoryReply::default());
+    };
+    memory.id = id;
     if call.is_agent {
         Box::pin(supersede::refuse_if_retired(
             &call,
@@ -107,7 +65,9 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
         .await?;
     }
     let span = (request.span_start, request.span_end);
-    let turns = super::transcripts::attach(&mut memory, request.transcript, span, now)?;
+    let turns = transcripts::attach(&mut memory, request.transcript.take(), span, now)?;
+
+    // Compare it with what is stored.
     let (near, neighbours) = near_to(&call, &scope.project_key(), &memory.content, compared).await?;
     let mut memories = vec![memory];
     if !attributes.is_document() {
@@ -116,7 +76,45 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
     if let Some(new) = memories.first_mut().filter(|_| request.copy_of.is_empty()) {
         Box::pin(add_sentence(&call, &scope, new)).await?;
     }
-    let command = Remember {
+
+    // Write it, and close what it replaces.
+    let predecessors = [replaced.as_slice(), continued.as_slice()].concat();
+    let remembered = propose(&call, &scope, turns, memories, &predecessors).await?;
+    let stored_id = remembered.memories.first().map(|stored| stored.id);
+    let superseded = match stored_id {
+        Some(id) => supersede::close(&call, id, replaced.clone()).await?,
+        None => Vec::new(),
+    };
+    let possibly_outdated = supersede::possibly_outdated(&call, &remembered.memories, neighbours).await;
+    if let Some(id) = stored_id.filter(|_| call.is_agent) {
+        Box::pin(prompt_links::after_rule(&call, &scope, id, now)).await;
+    }
+
+    // Tell the writer.
+    let mut write = CommittedWrite {
+        scope,
+        remembered,
+        replaced,
+        superseded,
+        near,
+        possibly_outdated,
+        nearest: Some(lines::Neighbours::default()),
+    };
+    if request.lists_nearest && (attributes.is_binding(kind) || call.is_agent) {
+        write.list_nearest(&call, meaning).await;
+    }
+    call.read_few(move |engine, rows| Ok(write.reply(rows, engine.now(rows))))
+        .await
+}
+
+async fn propose(
+    call: &Call,
+    scope: &Scope,
+    turns: Vec<NewTurn>,
+    memories: Vec<NewMemory>,
+    predecessors: &[MemoryId],
+) -> Result<Box<Remembered>, CallError> {
+    let remember = Remember {
         tenant: call.tenant.clone(),
         namespace: namespace_of(&scope.project),
         scope: scope.clone(),
@@ -126,72 +124,14 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
         memories,
         links: Vec::new(),
     };
-    let named = [replaced.as_slice(), continued.as_slice()].concat();
-    let written = call.propose(supersede::command(&call, command, &named).await?).await?;
-    let Outcome::Remembered(remembered) = written.outcome else {
-        return Err(CallError::halted(
+    let command = supersede::command(call, remember, predecessors).await?;
+    match call.propose(command).await?.outcome {
+        Outcome::Remembered(remembered) => Ok(remembered),
+        _ => Err(CallError::halted(
             "store a memory",
             &"the outcome is of another command",
-        ));
-    };
-    let superseded = match remembered.memories.first() {
-        Some(stored) => supersede::close(&call, stored.id, replaced.clone()).await?,
-        None => Vec::new(),
-    };
-    let possibly_outdated = supersede::possibly_outdated(&call, &remembered.memories, neighbours).await;
-    let mut nearest = Some(lines::Neighbours::default());
-    if let Some(stored) = remembered.memories.first() {
-        if call.is_agent {
-            Box::pin(prompt_links::after_rule(&call, &scope, stored.id, now)).await;
-        }
-        // A repetition with `supersedes` answers the list that the first write gave.
-        let is_answer = stored.merged.is_some() && !replaced.is_empty();
-        if request.lists_nearest && (is_rule || call.is_agent) && !is_answer {
-            meaning.complete(&call).await;
-            nearest = Box::pin(lines::nearest(
-                &call,
-                scope.clone(),
-                stored.id,
-                meaning.vector,
-                replaced.clone(),
-            ))
-            .await;
-        }
+        )),
     }
-    call.read_few(move |engine, rows| {
-        let now = engine.now(rows);
-        let closed = replaced.iter().filter(|id| superseded.contains(&id.bytes().to_vec()));
-        let closed = closed.filter_map(|id| rows.memory(*id));
-        let stored = remembered.memories.first();
-        let stored_id = stored.map(|stored| stored.id);
-        Ok(StoreMemoryReply {
-            superseded: superseded.clone(),
-            nearest: nearest.clone().unwrap_or_default().lines,
-            is_nearest_by_keywords: nearest.as_ref().is_some_and(|nearest| nearest.is_by_keywords),
-            is_nearest_unknown: nearest.is_none(),
-            replaced: closed.map(|memory| lines::view(rows, &memory, now)).collect(),
-            possibly_outdated: possibly_outdated.clone(),
-            transcript_id: remembered
-                .turns
-                .first()
-                .map(|id| id.bytes().to_vec())
-                .unwrap_or_default(),
-            stored: stored.and_then(|stored| stored_view(rows, stored, now)),
-            conflicts: views::links(rows, &remembered.conflicts),
-            possible_duplicates: near
-                .iter()
-                .filter(|near| Some(near.memory.id) != stored_id)
-                .filter(|near| !superseded.contains(&near.memory.id.bytes().to_vec()))
-                .map(possible)
-                .collect(),
-            scope_note: if remembered.first_use_of_project {
-                views::scope_note(rows, &scope.project)
-            } else {
-                String::new()
-            },
-        })
-    })
-    .await
 }
 
 /// What a new memory is compared by.

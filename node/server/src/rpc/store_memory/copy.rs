@@ -12,12 +12,27 @@ use waggle_domain::graph::memory::State;
 use waggle_domain::query::line::LineState;
 use waggle_domain::state::command::NewMemory;
 use waggle_domain::state::outcome::Rejection;
+use waggle_proto::wire::{self, StoreMemoryRequest};
 
 use crate::call::Call;
 use crate::error::CallError;
 
+/// Does nothing unless the request is for a copy.
+pub(super) async fn prepare_if_asked(
+    call: &Call,
+    scope: &Scope,
+    request: &StoreMemoryRequest,
+    copy: &mut NewMemory,
+) -> Result<Option<MemoryId>, CallError> {
+    if request.copy_of.is_empty() {
+        return Ok(None);
+    }
+    let original = wire::memory_id("node_id", &request.copy_of)?;
+    Box::pin(prepare(call, scope, original, request.copied_version, copy)).await
+}
+
 /// Gives `copy` what it keeps of its original. Returns the original if the copy is to stand for it.
-pub(super) async fn prepare(
+async fn prepare(
     call: &Call,
     scope: &Scope,
     id: MemoryId,
