@@ -306,7 +306,7 @@ async fn serve(args: Args, settings: settings::Settings) -> Result<()> {
 pub(super) fn ended_well(tasks: &Tasks) -> Result<()> {
     match tasks.reason() {
         None | Some(Reason::Asked) => {
-            tracing::info!("ended");
+            tracing::info!("server stopped");
             Ok(())
         }
         Some(reason) => Err(anyhow::anyhow!("{reason}")),

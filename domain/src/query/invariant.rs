@@ -209,7 +209,7 @@ fn check_memory(graph: &Graph, memory: &Memory, wrong: &mut impl FnMut(&'static 
     // Imported memories may rest on their author's word alone.
     let by_word = memory.evidence_count == 0 && !memory.author.0.is_empty();
     if graph.evidence.get(&id).copied().unwrap_or(0) == 0 && !by_word {
-        wrong("I-22", format!("{id} rests on nothing"));
+        wrong("I-22", format!("{id} has no evidence"));
     }
     // The winner may be absent: in a part of a graph that was imported, or erased after its link was.
     if memory.superseded_by == Some(id) {

@@ -59,7 +59,7 @@ pub(super) enum Mark {
 
 /// A body whose sections cannot be told apart.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the section '{0}' stands in it twice")]
+#[error("duplicate section '{0}'")]
 pub(super) struct DoubledSection(&'static str);
 
 /// Writes a body.

@@ -219,9 +219,7 @@ fn node_warnings(reply: &wire::HandoffReply) -> Vec<String> {
         ),
         (
             secrets,
-            format!(
-                "secrets in {secrets} places were left out of what was extracted; the messages are stored as they are"
-            ),
+            format!("{secrets} secrets were omitted from what was extracted; the messages are stored as they are"),
         ),
         (
             reply.records_erased,

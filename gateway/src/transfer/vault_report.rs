@@ -96,7 +96,7 @@ pub(super) fn broken_off(call: &Call, fault: &Fault, made: usize, all: usize) ->
         None => &fault.what,
     };
     Fault {
-        what: format!("{made} of {all} changes were made; a repetition goes on from there. The next one: {why}"),
+        what: format!("{made} of {all} changes were made; run it again to resume. The next change failed: {why}"),
         ran_as: None,
         ..fault.clone()
     }

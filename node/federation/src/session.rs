@@ -283,7 +283,7 @@ impl Session {
             return Ok(next);
         }
         if pull.recover {
-            return Err(Code::Malformed.with("echoes in place of the requested records"));
+            return Err(Code::Malformed.with("the peer omitted requested records"));
         }
         Ok(Pull {
             large: true,

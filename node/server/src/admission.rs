@@ -11,6 +11,9 @@ use waggle_config::peer_tls;
 use waggle_domain::cluster::meta::{ClusterId, NodeId};
 use waggle_proto::introduction::only_of;
 
+/// A joining node of an earlier release recognises its refusal by these words, so they cannot change.
+pub(crate) const DECOMMISSIONED_ON_THE_WIRE: &str = "has left this cluster for good";
+
 /// How a node that comes back hears that it has left.
 const FOR_WHOEVER_LEFT: [&str; 2] = [
     "/waggle.wire.v1.MetaService/WatchPlacement",
@@ -56,9 +59,9 @@ fn check(
                 if FOR_WHOEVER_LEFT.contains(&path) {
                     return Ok(request);
                 }
-                tracing::warn!(node = id, path, "refused a node that has left the cluster");
+                tracing::warn!(node = id, path, "refused a decommissioned node");
                 Err(Status::permission_denied(format!(
-                    "node {id} has left this cluster for good"
+                    "node {id} {DECOMMISSIONED_ON_THE_WIRE}"
                 )))
             }
             _ => Ok(request),

@@ -1,6 +1,8 @@
 //! What went wrong, in the four families that tell the caller what to do, as a gRPC status whose details carry the
 //! stable code.
 
+pub(crate) mod wording;
+
 use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
@@ -250,7 +252,8 @@ impl From<Rejection> for CallError {
                 Code::InvalidArgument
             }
         };
-        let mut error = Self::new(code, Family::Rejected, rejection.code(), rejection.to_string());
+        let message = wording::reworded(rejection.to_string());
+        let mut error = Self::new(code, Family::Rejected, rejection.code(), message);
         match rejection {
             Rejection::VersionConflict { current } => error.detail.current_version = current,
             Rejection::Invalid { field, .. } => error.detail.field = field.to_owned(),

@@ -80,7 +80,10 @@ impl RunningNode {
         Box::pin(async move {
             match tokio::time::timeout(HAND_OVER_TIME_MAX, self.node.hand_over()).await {
                 Ok(0) => {}
-                Ok(stayed) => tracing::warn!(stayed, "shards that nobody else took over; they elect a leader later"),
+                Ok(stayed) => tracing::warn!(
+                    stayed,
+                    "leadership transfer failed for these shards; they will elect a leader"
+                ),
                 Err(_) => tracing::warn!("handing shards over took too long; they elect a leader later"),
             }
             self.node.end_streams();

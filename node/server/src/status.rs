@@ -216,7 +216,7 @@ impl NodeStatus {
                 name: "membership",
                 ok: !self.is_gone,
                 reason: if self.is_gone {
-                    "it has left the cluster for good: stop it; the machine can join under a new number".to_owned()
+                    "it was decommissioned: stop it; the machine can join under a new number".to_owned()
                 } else {
                     "it belongs to the cluster".to_owned()
                 },
@@ -256,7 +256,7 @@ impl NodeStatus {
             fault.clone()
         } else if self.stands_still() {
             let seconds = self.log_writing_for.as_secs();
-            format!("the disk stands still: a write to the log has taken {seconds} s so far")
+            format!("the disk is stalled: a write to the log has taken {seconds} s so far")
         } else if self.writes_stopped {
             "writes wait for compactions: the disk is too slow for what is written".to_owned()
         } else {

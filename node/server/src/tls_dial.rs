@@ -34,7 +34,7 @@ impl Dial for TlsDial {
             id: node.0,
         };
         if address.is_empty() {
-            return Err(DialError(format!("nobody knows where {node} is")));
+            return Err(DialError(format!("{node} has no known address")));
         }
         self.tls
             .channel(subject, address)

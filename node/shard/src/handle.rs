@@ -225,7 +225,7 @@ impl ShardHandle {
                 answer
             }
             CallKind::Snapshot => return Err(Malformed::Shape("a snapshot without files")),
-            CallKind::Vouch => return Err(Malformed::Shape("a vouch to a replica")),
+            CallKind::Vouch => return Err(Malformed::Shape("a node heartbeat that was sent to a replica")),
         })
     }
 

@@ -199,7 +199,7 @@ impl RaftStateMachine<Types> for Machine {
 }
 
 fn gone() -> io::Error {
-    io::Error::other("the log went on from this snapshot")
+    io::Error::other("the snapshot is outdated")
 }
 
 fn meta_of(position: &Position) -> SnapshotMeta {

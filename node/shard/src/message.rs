@@ -342,7 +342,7 @@ impl Message for Vouch {
 fn count(input: &mut Input<'_>) -> Result<u32, Malformed> {
     let count = input.u32()?;
     if count as usize > VOUCHED_MAX {
-        return Err(Malformed::Shape("leaders that sleep"));
+        return Err(Malformed::Shape("the count of dormant leaders"));
     }
     Ok(count)
 }

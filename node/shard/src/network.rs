@@ -162,7 +162,9 @@ impl Connection {
                     if signals.acknowledgements.rejected(follower, vote) {
                         tracing::warn!(%shard, follower, "a follower has lost entries that it had acknowledged");
                     }
-                    Err(unreachable_because("the follower's log went back".to_owned()))
+                    Err(unreachable_because(
+                        "the follower has lost acknowledged entries".to_owned(),
+                    ))
                 }
                 AppendResponse::Conflict => match previous {
                     Some(log_id) => Ok(Err(AppendError::Conflict { log_id, hint: None })),
@@ -252,7 +254,7 @@ impl RaftNetworkV2<Types> for Connection {
                         unreachable_because(fault.to_string())
                     })?;
                     let Some(written) = written else {
-                        let old = io::Error::other("the log went on meanwhile");
+                        let old = io::Error::other("the snapshot is outdated");
                         return Err(RPCError::Network(NetworkError::new(&old)));
                     };
                     (written.meta, written.files, Some(written.sending))

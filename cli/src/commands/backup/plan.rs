@@ -339,7 +339,8 @@ impl<'a> Planner<'a> {
             "{} has backups of several clusters, and none is known to have replaced the others. Their timelines are:{listed}",
             self.selection.from
         );
-        Failure::new(failure::USAGE, what).next("choose one with --line; `waggle backup take-over` settles it for good")
+        Failure::new(failure::USAGE, what)
+            .next("choose one with --line; `waggle backup take-over` settles it permanently")
     }
 
     fn nothing_fits(&self) -> Failure {

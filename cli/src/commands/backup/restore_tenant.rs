@@ -190,7 +190,7 @@ pub(super) fn run(mut args: Args) -> Result<()> {
         );
         return Err(Failure::new(failure::PARTIAL, what)
             .next(format!(
-                "{again}: --accept-missing goes on without them; after an erasure by text, you can instead {}",
+                "{again}: pass --accept-missing to skip them; after an erasure by text, you can instead {}",
                 erasures::REMEDY
             ))
             .into());

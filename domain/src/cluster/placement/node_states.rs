@@ -72,7 +72,7 @@ pub fn check_takers(next: &Placement, health: &dyn Fn(NodeId) -> Health) -> Resu
         if let Some(node) = best_node(next, health, shard, &staying).filter(|node| health(*node) != Health::Able) {
             let why = match health(node) {
                 Health::Silent | Health::Lost => "does not answer",
-                Health::Full | Health::Small | Health::Able => "has no room or is damaged",
+                Health::Full | Health::Small | Health::Able => "is full or corrupt",
             };
             return Err(Refused(format!(
                 "{} would have to go to node {1}, which {why}; repair node {1} first, or join another one",

@@ -11,6 +11,7 @@ use waggle_proto::introduction::Introduction;
 use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 
+use crate::admission::DECOMMISSIONED_ON_THE_WIRE;
 use crate::engine::peers::{Dial, Peers, cluster_client, elsewhere};
 
 /// Longest wait for one answer.
@@ -80,7 +81,12 @@ pub async fn join(request: &JoinRequest, dial: Arc<dyn Dial>, within: Duration) 
             Ok(answer) => {
                 return wire::placement_of(answer.into_inner()).map_err(|bad| JoinError::Refused(bad.to_string()));
             }
-            Err(status) if has_left(&status) => return Err(JoinError::NumberTaken(status.message().to_owned())),
+            Err(status) if has_left(&status) => {
+                let why = status
+                    .message()
+                    .replace(DECOMMISSIONED_ON_THE_WIRE, "was decommissioned");
+                return Err(JoinError::NumberTaken(why));
+            }
             Err(status) => {
                 let Some(hint) = elsewhere(&status) else {
                     check_format(&peers, node, &address, &request.node).await?;
@@ -135,5 +141,5 @@ fn nodes_of(placement: Option<Placement>, known: &[(NodeId, String)]) -> Vec<(No
 
 /// Whether the number was taken from the cluster for good. Everybody would say so.
 fn has_left(status: &Status) -> bool {
-    status.code() == Code::PermissionDenied && status.message().contains("has left this cluster for good")
+    status.code() == Code::PermissionDenied && status.message().contains(DECOMMISSIONED_ON_THE_WIRE)
 }

@@ -175,7 +175,7 @@ async fn search(
     let (marker, candidates) = match client.tenant(&home.tenant).search(vector).await {
         Ok(found) => found,
         Err(error) => {
-            tracing::warn!(error, tenant = %home.tenant, "a search in Qdrant failed; this tenant does without it for now");
+            tracing::warn!(error, tenant = %home.tenant, "a search in Qdrant failed; Qdrant is paused for this tenant");
             qdrant.failed_at.lock().insert(home.clone(), Instant::now());
             return Err(UNAVAILABLE);
         }

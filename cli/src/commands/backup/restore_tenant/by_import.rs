@@ -80,7 +80,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
     })?;
     if let Some(count) = missing(&report).filter(|_| !args.accept_missing) {
         let what = format!("{count} records of the backup did not return, so nothing was deleted");
-        let next = "--into restores deleted turns and merged memories too; --accept-missing goes on without them";
+        let next = "--into restores deleted turns and merged memories too; or pass --accept-missing to skip them";
         return Err(Failure::new(failure::PARTIAL, what).next(next).into());
     }
     check_complete(&report)

@@ -58,7 +58,10 @@ impl<'a> Tensors<'a> {
             return Err(wrong("has another shape than config.json says"));
         }
         let (from, to) = entry.data_offsets;
-        let bytes = self.data.get(from..to).ok_or(wrong("lies outside of the file"))?;
+        let bytes = self
+            .data
+            .get(from..to)
+            .ok_or(wrong("extends past the end of the file"))?;
         let (quads, rest) = bytes.as_chunks::<4>();
         if !rest.is_empty() || quads.len() != shape.iter().product::<usize>() {
             return Err(wrong("has another size than its shape"));

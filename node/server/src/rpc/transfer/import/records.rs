@@ -28,6 +28,7 @@ use waggle_proto::wire::import_head::Strategy;
 use waggle_proto::wire::{ImportHead, RenamedMemory};
 
 use crate::error::CallError;
+use crate::error::wording::reworded;
 use crate::guards::redaction::project_of;
 use crate::rpc::statements::read_again;
 use crate::rpc::store_memory::namespace_of;
@@ -372,7 +373,7 @@ fn named(record: &Record, rejection: Rejection) -> CallError {
     };
     let kind = RecordKind::of(record).word();
     match rejection {
-        Rejection::Invalid { field, why } => CallError::invalid(field, format!("{kind} {id}: {why}")),
+        Rejection::Invalid { field, why } => CallError::invalid(field, reworded(format!("{kind} {id}: {why}"))),
         other => other.into(),
     }
 }
