@@ -26,10 +26,10 @@ use crate::checked::TlsFiles;
 use crate::runtime::clock::Clock;
 
 mod channel;
-mod farewell;
-mod gathered;
+mod close_timeout;
 mod incoming;
 mod watch;
+mod write_coalescing;
 
 pub use incoming::{Peer, PeerStream, only};
 

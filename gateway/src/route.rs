@@ -2,15 +2,15 @@
 //! error family. A retried call carries the same request id, so that it cannot happen twice.
 
 mod balancer;
-mod belonging;
 mod choose;
-mod detours;
+mod cluster_id;
 pub(crate) mod files;
-mod judge;
 mod meta;
 mod nodes;
 mod quorum;
 mod reach;
+mod relay;
+mod retry_policy;
 mod rpc;
 mod shards;
 mod watch;
@@ -38,12 +38,12 @@ use crate::options::Connect;
 use crate::trace::{self, Phase};
 use balancer::Balancer;
 use choose::{Claimed, node_status, shard_of};
-use detours::Detours;
-pub(crate) use judge::broken;
-use judge::{Next, backoff, exhausted, is_answer, judge};
 pub(crate) use nodes::NodeChannel;
 use nodes::Nodes;
 use reach::Reach;
+use relay::RelayRoutes;
+pub(crate) use retry_policy::broken;
+use retry_policy::{Next, backoff, exhausted, is_answer, judge};
 pub(crate) use rpc::{MetaRpc, TenantRpc};
 
 /// Attempts of one call, first one included: some ten seconds of them while nobody leads.
@@ -132,7 +132,7 @@ pub(crate) struct Cluster {
     /// Who was found to lead a shard whose calls are not answered.
     claimed: RwLock<HashMap<u32, Arc<Claimed>>>,
     reach: Reach,
-    detours: Detours,
+    detours: RelayRoutes,
     pub(crate) balancer: Balancer,
 }
 
@@ -149,7 +149,7 @@ impl Cluster {
             silent: RwLock::new(HashMap::new()),
             claimed: RwLock::default(),
             reach: Reach::default(),
-            detours: Detours::default(),
+            detours: RelayRoutes::default(),
             balancer: Balancer::default(),
         }
     }
@@ -401,7 +401,7 @@ impl Cluster {
 
     /// Takes a placement if it is newer, and the ways to nodes that it names. Gives the newest.
     fn learn(&self, read: wire::Placement) -> Arc<wire::Placement> {
-        let (ours, its) = (self.nodes.introduction.cluster(), belonging::cluster_of(&read));
+        let (ours, its) = (self.nodes.introduction.cluster(), cluster_id::cluster_of(&read));
         if ours.is_some() && ours != its {
             return self.placement.load_full().unwrap_or_else(|| Arc::new(read));
         }

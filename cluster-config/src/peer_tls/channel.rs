@@ -11,7 +11,7 @@ use tokio_rustls::TlsConnector;
 use tonic::transport::{Channel, Endpoint, Error, Uri};
 
 use super::PeerTls;
-use super::gathered::Gathered;
+use super::write_coalescing::CoalescingWriter;
 use crate::certificates::Subject;
 use crate::limits::CONNECT_TIME_MAX;
 
@@ -43,7 +43,7 @@ impl PeerTls {
             let (tls, address) = (tls.clone(), Arc::clone(&address));
             async move {
                 let stream = tls.connect(subject, &address).await?;
-                io::Result::Ok(TokioIo::new(Gathered::new(stream)))
+                io::Result::Ok(TokioIo::new(CoalescingWriter::new(stream)))
             }
         });
         Ok(endpoint.connect_with_connector_lazy(connector))

@@ -20,8 +20,8 @@ use tonic::transport::server::Connected;
 use tonic::{Request, Status};
 
 use super::PeerTls;
-use super::farewell::Farewell;
-use super::gathered::Gathered;
+use super::close_timeout::CloseTimeout;
+use super::write_coalescing::CoalescingWriter;
 use crate::certificates::{self, PeerError, Role, Subject};
 use crate::limits::{HANDSHAKE_TIME_MAX, HANDSHAKES_MAX};
 
@@ -97,9 +97,9 @@ impl PeerTls {
 
 /// Whose refused handshakes were logged lately.
 #[derive(Default)]
-struct Told(Mutex<HashMap<IpAddr, Instant>>);
+struct LoggedPeers(Mutex<HashMap<IpAddr, Instant>>);
 
-impl Told {
+impl LoggedPeers {
     fn is_new(&self, address: IpAddr) -> bool {
         let mut told = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         told.retain(|_, at| at.elapsed() < TELL_EVERY);
@@ -115,7 +115,7 @@ struct Accept {
     tls: PeerTls,
     listener: TcpListener,
     ending: CancellationToken,
-    told: Arc<Told>,
+    told: Arc<LoggedPeers>,
     handshakes: FuturesUnordered<BoxFuture<'static, Option<PeerStream>>>,
 }
 
@@ -152,7 +152,7 @@ async fn handshake(
     config: Arc<ServerConfig>,
     stream: TcpStream,
     address: SocketAddr,
-    told: &Told,
+    told: &LoggedPeers,
 ) -> Option<TlsStream<TcpStream>> {
     // Answers are small and whole: waiting to fill a packet only costs time.
     drop(stream.set_nodelay(true));
@@ -178,9 +178,9 @@ async fn handshake(
 
 /// One connection of a peer.
 pub struct PeerStream {
-    inner: Gathered<TlsStream<TcpStream>>,
+    inner: CoalescingWriter<TlsStream<TcpStream>>,
     peer: Peer,
-    farewell: Farewell,
+    farewell: CloseTimeout,
 }
 
 impl PeerStream {
@@ -191,9 +191,9 @@ impl PeerStream {
             address: Some(address),
         };
         Self {
-            inner: Gathered::new(inner),
+            inner: CoalescingWriter::new(inner),
             peer,
-            farewell: Farewell::new(ending),
+            farewell: CloseTimeout::new(ending),
         }
     }
 

@@ -12,7 +12,7 @@ use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 
 use super::choose::soon_answered;
-use super::judge::{Next, backoff};
+use super::retry_policy::{Next, backoff};
 use super::{ATTEMPTS_MAX, Attempt, Cluster, HINTS_MAX, META_DEADLINE, NodeChannel, REPLICA_PATIENCE, keep, timed};
 use crate::fault::Fault;
 

@@ -15,7 +15,7 @@ use crate::options::Connect;
 pub(crate) type NodeChannel = InterceptedService<Channel, Introduction>;
 
 /// A way to a node.
-struct Way {
+struct NodeRoute {
     /// None: as the configuration names it.
     address: Option<String>,
     channel: Channel,
@@ -23,7 +23,7 @@ struct Way {
 
 /// See the module.
 pub(super) struct Nodes {
-    ways: RwLock<BTreeMap<NodeId, Way>>,
+    ways: RwLock<BTreeMap<NodeId, NodeRoute>>,
     connect: Connect,
     /// Knows the cluster once a placement has told of it.
     pub(super) introduction: Introduction,
@@ -33,7 +33,7 @@ impl Nodes {
     pub(super) fn new(seeds: Vec<(NodeId, Channel)>, connect: Connect) -> Self {
         let ways = seeds
             .into_iter()
-            .map(|(node, channel)| (node, Way { address: None, channel }))
+            .map(|(node, channel)| (node, NodeRoute { address: None, channel }))
             .collect();
         Self {
             ways: RwLock::new(ways),
@@ -61,7 +61,7 @@ impl Nodes {
             .collect()
     }
 
-    fn introduced(&self, way: &Way) -> NodeChannel {
+    fn introduced(&self, way: &NodeRoute) -> NodeChannel {
         InterceptedService::new(way.channel.clone(), self.introduction.clone())
     }
 
@@ -97,7 +97,7 @@ impl Nodes {
             match self.connect.open(node, &info.address) {
                 Ok(channel) => {
                     let address = Some(info.address.clone());
-                    ways.insert(node, Way { address, channel });
+                    ways.insert(node, NodeRoute { address, channel });
                 }
                 Err(why) => tracing::warn!(%node, why, "no route to a cluster node"),
             }

@@ -50,7 +50,7 @@ impl Cluster {
             let asked = asked.map(|(node, channel)| look(self.way_to(node).unwrap_or(channel)));
             let mut statuses = Vec::new();
             for answer in futures::future::join_all(asked).await {
-                if let Look::Tells(Some(status)) = answer {
+                if let HealthProbe::Tells(Some(status)) = answer {
                     statuses.push(*status);
                 }
             }
@@ -100,10 +100,10 @@ impl Cluster {
         let mut found = None;
         while let Some(answer) = answers.next().await {
             match answer {
-                Look::Silent => {}
+                HealthProbe::Silent => {}
                 // A node that does not tell is taken at its best.
-                Look::Tells(status) if status.as_deref().is_none_or(&is_it) => return Some(true),
-                Look::Tells(_) => found = Some(false),
+                HealthProbe::Tells(status) if status.as_deref().is_none_or(&is_it) => return Some(true),
+                HealthProbe::Tells(_) => found = Some(false),
             }
         }
         found
@@ -123,17 +123,17 @@ async fn remembered<T: Copy>(known: &Mutex<Option<(Instant, T)>>, ask: impl Futu
     answer
 }
 
-enum Look {
+enum HealthProbe {
     Silent,
     Tells(Option<Box<wire::NodeStatusReply>>),
 }
 
-async fn look(channel: NodeChannel) -> Look {
+async fn look(channel: NodeChannel) -> HealthProbe {
     let mut client = MetaServiceClient::new(channel);
     let request = timed(wire::NodeStatusRequest {}, PATIENCE);
     match tokio::time::timeout(PATIENCE, client.node_status(request)).await {
-        Ok(Ok(status)) => Look::Tells(Some(Box::new(status.into_inner()))),
-        Ok(Err(status)) if status.code() == tonic::Code::Unimplemented => Look::Tells(None),
-        Ok(Err(_)) | Err(_) => Look::Silent,
+        Ok(Ok(status)) => HealthProbe::Tells(Some(Box::new(status.into_inner()))),
+        Ok(Err(status)) if status.code() == tonic::Code::Unimplemented => HealthProbe::Tells(None),
+        Ok(Err(_)) | Err(_) => HealthProbe::Silent,
     }
 }

@@ -3,31 +3,31 @@
 
 mod change;
 mod disks;
-mod heir;
 mod hosted;
 pub(crate) mod in_place;
 mod join;
-mod keeper;
+mod leader_transfer;
 mod leading;
 mod movers;
 mod moving;
 #[cfg(feature = "planted-bugs")]
 mod planted;
+mod reconciler;
 mod snapshots;
-mod wire;
+mod transport;
 
 pub use crate::engine::peers::{Dial, DialError, NoPeers};
 pub use join::{JoinError, JoinRequest, join};
 
-pub(crate) use crate::engine::known::Known;
 pub(crate) use crate::engine::peers::{PEER_BYTES_MAX, Peers};
+pub(crate) use crate::engine::placement_cache::PlacementCache;
 pub(crate) use change::change_placement_here;
 pub(crate) use disks::NodeProbes;
-pub(crate) use heir::{READY_TIME_MAX, get_ready, hand_over};
 pub(crate) use hosted::{Entry as HostedReplica, Hosted};
-pub(crate) use keeper::{Keeper, origin_if_empty};
+pub(crate) use leader_transfer::{READY_TIME_MAX, get_ready, hand_over};
 pub(crate) use leading::{best_of, hand_over_all};
 pub(crate) use movers::Moves;
 pub(crate) use moving::{at_leader, export_here, prove_here, pull_here, step_here};
+pub(crate) use reconciler::{Reconciler, origin_if_empty};
 pub(crate) use snapshots::Incoming;
-pub(crate) use wire::GrpcWire;
+pub(crate) use transport::GrpcTransport;

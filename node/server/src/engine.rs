@@ -5,16 +5,16 @@ mod arrivals;
 mod corrupt;
 pub(crate) mod disks;
 pub(crate) mod embed;
-pub(crate) mod fitness;
 pub(crate) mod in_place;
 pub(crate) mod indexes;
 pub(crate) mod indexing;
 pub(crate) mod kept_files;
-pub(crate) mod known;
+pub(crate) mod leader_eligibility;
 pub(crate) mod load;
 pub(crate) mod move_board;
 pub(crate) mod peers;
 pub(crate) mod permits;
+pub(crate) mod placement_cache;
 mod propose;
 pub(crate) mod qdrant;
 pub(crate) mod repair;
@@ -58,10 +58,10 @@ use crate::error::CallError;
 use crate::timings::{self, Phase};
 use disks::Disks;
 use embed::Embedder;
-use known::Known;
 use move_board::MoveBoard;
 use peers::Peers;
 use permits::Permits;
+use placement_cache::PlacementCache;
 
 /// The author of a node's own commands.
 pub(crate) const SYSTEM: &str = "system";
@@ -116,7 +116,7 @@ pub(crate) struct Engine {
     pub(crate) shards: Shards,
     pub(crate) storage: Arc<RaftStore>,
     pub(crate) database: Arc<Database>,
-    pub(crate) placement: Arc<Known>,
+    pub(crate) placement: Arc<PlacementCache>,
     pub(crate) peers: Arc<Peers>,
     /// What the moves are doing that this node drives.
     pub(crate) moves: MoveBoard,

@@ -24,7 +24,9 @@ use waggle_recall::rank::Tuning;
 use waggle_shard::{Config, Member, Origin, Ports, Proposal, ReplicaConfig, ShardHandle, Shards};
 use waggle_store::{Database, RaftStore};
 
-use crate::cluster::{GrpcWire, Hosted, HostedReplica, Incoming, Keeper, Known, Peers, in_place, origin_if_empty};
+use crate::cluster::{
+    GrpcTransport, Hosted, HostedReplica, Incoming, Peers, PlacementCache, Reconciler, in_place, origin_if_empty,
+};
 use crate::engine::embed::Embedder;
 use crate::engine::in_place::InPlace;
 use crate::engine::indexing::IndexObserver;
@@ -46,7 +48,7 @@ const ALONE_READY_MAX: Duration = Duration::from_secs(60);
 pub(crate) struct Started {
     pub(crate) engine: Arc<Engine>,
     pub(crate) observer: Arc<IndexObserver>,
-    pub(crate) keeper: Keeper,
+    pub(crate) keeper: Reconciler,
     pub(crate) streams: Tasks,
 }
 
@@ -96,7 +98,10 @@ async fn open(
     let placement = placement_at_start(&options, &database, &*clock)?;
     format::check(placement.format, options.formats)?;
     let hosted = hosted_at_start(&options, &placement)?;
-    let known = Arc::new(Known::new(placement.clone(), placement_file(&options.cluster_dir)));
+    let known = Arc::new(PlacementCache::new(
+        placement.clone(),
+        placement_file(&options.cluster_dir),
+    ));
     known
         .keep(&placement)
         .map_err(|error| StartError::Cluster(error.to_string()))?;
@@ -108,7 +113,7 @@ async fn open(
     let storage = RaftStore::start(Arc::clone(&database), Box::new(end_process))?;
     let qdrant = Arc::new(crate::engine::qdrant::Qdrant::default());
     let verifier = Arc::new(Verifier::new(Arc::clone(&database), &options.cluster_dir));
-    let wire = Arc::new(GrpcWire::new(Arc::clone(&peers), streams.clone()));
+    let wire = Arc::new(GrpcTransport::new(Arc::clone(&peers), streams.clone()));
     let ports = Ports {
         storage: Arc::clone(&storage),
         wire: Arc::clone(&wire) as _,
@@ -197,7 +202,7 @@ async fn open(
         outgrown: CancellationToken::new(),
     });
     wire.engine.get_or_init(|| Arc::downgrade(&engine));
-    let keeper = Keeper {
+    let keeper = Reconciler {
         engine: Arc::clone(&engine),
         ports,
         hosted,
@@ -223,7 +228,7 @@ fn check_other_copies(options: &NodeOptions) -> Result<(), StartError> {
     if !options.store.accept_damaged_log || options.no_other_copies {
         return Ok(());
     }
-    let kept = Known::read(&placement_file(&options.cluster_dir), options.identity.cluster);
+    let kept = PlacementCache::read(&placement_file(&options.cluster_dir), options.identity.cluster);
     // Whatever their state: consensus is ahead of the placement.
     let shared = |shard: &&ShardPlacement| {
         let is_here = |replica: &Replica| replica.node == options.identity.node;
@@ -241,7 +246,7 @@ fn check_other_copies(options: &NodeOptions) -> Result<(), StartError> {
 /// Whether the data in this directory belongs to a cluster that has other nodes.
 pub fn has_other_nodes(cluster_dir: &Path, identity: waggle_store::Identity) -> bool {
     let is_other = |node: &NodeInfo| node.id != identity.node && node.state != NodeState::Gone;
-    Known::read(&placement_file(cluster_dir), identity.cluster)
+    PlacementCache::read(&placement_file(cluster_dir), identity.cluster)
         .is_some_and(|placement| placement.nodes.iter().any(is_other))
 }
 
@@ -253,7 +258,7 @@ fn placement_file(cluster_dir: &Path) -> PathBuf {
 /// the one that a former process kept.
 fn placement_at_start(options: &NodeOptions, database: &Database, clock: &dyn Clock) -> Result<Placement, StartError> {
     let stored = database.read(ShardId::META, typed::placement)?;
-    let kept = Known::read(&placement_file(&options.cluster_dir), options.identity.cluster);
+    let kept = PlacementCache::read(&placement_file(&options.cluster_dir), options.identity.cluster);
     let newest = stored.into_iter().chain(kept).max_by_key(|placement| placement.version);
     match (newest, &options.origin) {
         (Some(placement), _) => Ok(placement),

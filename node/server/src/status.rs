@@ -10,7 +10,7 @@ use waggle_proto::wire;
 use waggle_shard::{Follower, Role, ShardHandle};
 
 use crate::engine::Engine;
-use crate::engine::fitness::LOG_WRITE_MAX;
+use crate::engine::leader_eligibility::LOG_WRITE_MAX;
 use crate::jobs::JobStatus;
 
 /// A member that acknowledged nothing for so long is missing.

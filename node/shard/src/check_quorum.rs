@@ -4,7 +4,7 @@
 //! that follower refuse votes. openraft's `quorum_loss_probe_interval` does not fit: it would silence every dormant
 //! leader, which wakes with an expired lease.
 //!
-//! Time is counted in passes of the node's watch (`vouch.rs`), so a pause of this process is not a loss of quorum.
+//! Time is counted in passes of the node's watch (`node_heartbeat.rs`), so a pause of this process is not a loss of quorum.
 
 use openraft::type_config::alias::InstantOf;
 

@@ -1,5 +1,5 @@
 //! Sleep of one replica. A shard that nobody uses needs no ticks: its leader and its followers stop them together, and
-//! whether the leader's node is alive is watched for all shards of a pair of nodes at once (`vouch.rs`).
+//! whether the leader's node is alive is watched for all shards of a pair of nodes at once (`node_heartbeat.rs`).
 //!
 //! Sleeping takes timers away and nothing else: votes, appends and reads go by consensus' own rules. Two things follow
 //! from timers that stand still. A leader's lease has run out when it wakes, so before its first proposal it hears a
@@ -7,7 +7,7 @@
 //! refuses candidates itself, as it would if heartbeats came. To refuse a vote is always safe.
 
 mod candidacy;
-mod led;
+mod leader_liveness;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -22,10 +22,10 @@ use crate::check_quorum::CheckQuorum;
 use crate::error::Unavailable;
 use crate::handle::ShardHandle;
 use crate::network::LeaderSignals;
+use crate::node_heartbeat::Neighbour;
 use crate::ports::Target;
 use crate::telemetry;
 use crate::types::{LogId, ReplicaId, Types, Vote};
-use crate::vouch::Neighbour;
 
 pub(crate) use candidacy::Candidacy;
 

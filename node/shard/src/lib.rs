@@ -10,15 +10,16 @@ mod codec;
 mod consensus;
 mod dormant;
 mod error;
-mod hand_over;
 mod handle;
 mod machine;
 mod membership;
 mod message;
 mod network;
+mod node_heartbeat;
 #[cfg(feature = "planted-bugs")]
 pub mod planted;
 mod ports;
+mod proposal_batch;
 mod propose;
 mod replica;
 mod settings;
@@ -27,7 +28,6 @@ mod state_files;
 mod status;
 mod telemetry;
 mod types;
-mod vouch;
 mod worker;
 
 pub use codec::{
@@ -40,8 +40,12 @@ pub use machine::{Machine, Services};
 pub use membership::Follower;
 pub use ports::{
     ApplyObserver, CHECKPOINT_AUTHOR, CallKind, Clock, Frame, NoObserver, NoRemote, SnapshotFiles, StateStore, Storage,
-    Target, Transaction, Wire, WireError,
+    Target, Transaction,
 };
+#[doc(hidden)]
+pub use ports::{Transport, TransportError};
+// Their released names.
+pub use ports::{Transport as Wire, TransportError as WireError};
 pub use propose::Proposal;
 pub use replica::{Config, Origin, Ports, ReplicaConfig, Shards};
 pub use settings::Settings;

@@ -10,9 +10,9 @@ use waggle_domain::cluster::meta::ShardId;
 
 use crate::codec::{Input, Malformed, put_entry, put_log_id, put_membership, put_option, put_u32, put_u64, put_vote};
 use crate::dormant::Point;
+use crate::node_heartbeat::VOUCHED_MAX;
 use crate::ports::{CallKind, Frame};
 use crate::types::{LogId, ReplicaId, SnapshotMeta, StoredMembership, Types, Vote};
-use crate::vouch::VOUCHED_MAX;
 
 /// Most entries in one message; openraft's own limit is 300.
 const ENTRIES_MAX: u32 = 4096;

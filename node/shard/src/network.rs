@@ -1,4 +1,4 @@
-//! openraft's network over the [`Wire`] port. All calls are implemented: openraft's default for pre-vote grants without
+//! openraft's network over the [`Transport`] port. All calls are implemented: openraft's default for pre-vote grants without
 //! asking, and its default for streamed appends waits for each answer before it sends the next.
 
 mod reversion;
@@ -24,7 +24,7 @@ use openraft::raft::{
 use waggle_domain::cluster::meta::ShardId;
 
 use crate::message::{AppendResponse, Message, Reply, SnapshotHead, VoteCall};
-use crate::ports::{CallKind, Target, Wire, WireError};
+use crate::ports::{CallKind, Target, Transport, TransportError};
 use crate::state_files::SnapshotData;
 use crate::types::{LogId, Member, ReplicaId, Types, Vote};
 use reversion::Acknowledgements;
@@ -60,7 +60,7 @@ pub(crate) struct LeaderSignals {
 pub(crate) struct Network {
     shard: ShardId,
     from: ReplicaId,
-    wire: Arc<dyn Wire>,
+    wire: Arc<dyn Transport>,
     signals: Arc<LeaderSignals>,
     heartbeat_timeout: Duration,
 }
@@ -69,7 +69,7 @@ impl Network {
     pub(crate) fn new(
         shard: ShardId,
         from: ReplicaId,
-        wire: &Arc<dyn Wire>,
+        wire: &Arc<dyn Transport>,
         signals: Arc<LeaderSignals>,
         heartbeat_timeout: Duration,
     ) -> Self {
@@ -112,7 +112,7 @@ impl RaftNetworkFactory<Types> for Network {
 /// The way to one other replica.
 pub(crate) struct Connection {
     target: Target,
-    wire: Arc<dyn Wire>,
+    wire: Arc<dyn Transport>,
     signals: Arc<LeaderSignals>,
     /// It replaces the timeout that openraft passes, which is only the heartbeat interval.
     append_timeout: Duration,
@@ -127,7 +127,7 @@ impl Connection {
     ) -> impl Future<Output = Result<A, RpcError>> + Send + use<Q, A> {
         let answer = if kind == CallKind::Append && self.signals.suspended.load(Ordering::Relaxed) {
             let why = "appends are suspended: the leader has lost its quorum".to_owned();
-            std::future::ready(Err(WireError::Unreachable(why))).boxed()
+            std::future::ready(Err(TransportError::Unreachable(why))).boxed()
         } else {
             let mut frame = request.frame(kind);
             frame.alone = self.signals.alone.load(Ordering::Relaxed);
@@ -301,16 +301,20 @@ where
     })
 }
 
-fn read_answer<A: Message>(target: &Target, kind: CallKind, answer: Result<Bytes, WireError>) -> Result<A, RpcError> {
+fn read_answer<A: Message>(
+    target: &Target,
+    kind: CallKind,
+    answer: Result<Bytes, TransportError>,
+) -> Result<A, RpcError> {
     let bytes = answer.map_err(|error| match error {
-        WireError::Unreachable(_) => RPCError::Unreachable(Unreachable::new(&error)),
-        WireError::Timeout { after } => RPCError::Timeout(TimeoutError {
+        TransportError::Unreachable(_) => RPCError::Unreachable(Unreachable::new(&error)),
+        TransportError::Timeout { after } => RPCError::Timeout(TimeoutError {
             action: action(kind),
             id: target.from,
             target: target.to,
             timeout: after,
         }),
-        WireError::Lost(_) => RPCError::Network(NetworkError::new(&error)),
+        TransportError::Lost(_) => RPCError::Network(NetworkError::new(&error)),
     })?;
     match Reply::<A>::from_bytes(&bytes) {
         Ok(Reply(Ok(answer))) => Ok(answer),

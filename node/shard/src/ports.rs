@@ -164,7 +164,7 @@ impl Frame {
 
 /// Why a frame was not answered.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum WireError {
+pub enum TransportError {
     /// No connection, and none to be had at once: back off.
     #[error("unreachable: {0}")]
     Unreachable(String),
@@ -180,10 +180,15 @@ pub enum WireError {
 }
 
 /// The network between nodes. Production will carry frames of all shards in one stream per ordered pair of nodes.
-pub trait Wire: Send + Sync + 'static {
+pub trait Transport: Send + Sync + 'static {
     /// Sends a frame and waits for its answer. The frame takes its place in the stream *when this is called*, not when
     /// the future is first polled: replication is pipelined and relies on the order per target.
-    fn call(&self, target: &Target, frame: Frame, timeout: Duration) -> BoxFuture<'static, Result<Bytes, WireError>>;
+    fn call(
+        &self,
+        target: &Target,
+        frame: Frame,
+        timeout: Duration,
+    ) -> BoxFuture<'static, Result<Bytes, TransportError>>;
 
     /// Sends the files of a snapshot, resumable by file, then the frame. Dropping the future cancels the transfer.
     fn send_snapshot(
@@ -192,7 +197,7 @@ pub trait Wire: Send + Sync + 'static {
         frame: Frame,
         files: SnapshotFiles,
         timeout: Duration,
-    ) -> BoxFuture<'static, Result<Bytes, WireError>>;
+    ) -> BoxFuture<'static, Result<Bytes, TransportError>>;
 }
 
 /// The wire of a cluster with one node: there is no other replica. The gRPC wire takes its place as soon as shards have
@@ -201,17 +206,22 @@ pub trait Wire: Send + Sync + 'static {
 pub struct NoRemote;
 
 impl NoRemote {
-    fn refuse(target: &Target) -> BoxFuture<'static, Result<Bytes, WireError>> {
+    fn refuse(target: &Target) -> BoxFuture<'static, Result<Bytes, TransportError>> {
         let why = format!(
             "this build serves one node; replica {} of {} is elsewhere",
             target.to, target.shard
         );
-        Box::pin(async { Err(WireError::Unreachable(why)) })
+        Box::pin(async { Err(TransportError::Unreachable(why)) })
     }
 }
 
-impl Wire for NoRemote {
-    fn call(&self, target: &Target, _frame: Frame, _timeout: Duration) -> BoxFuture<'static, Result<Bytes, WireError>> {
+impl Transport for NoRemote {
+    fn call(
+        &self,
+        target: &Target,
+        _frame: Frame,
+        _timeout: Duration,
+    ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
         Self::refuse(target)
     }
 
@@ -221,7 +231,7 @@ impl Wire for NoRemote {
         _frame: Frame,
         _files: SnapshotFiles,
         _timeout: Duration,
-    ) -> BoxFuture<'static, Result<Bytes, WireError>> {
+    ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
         Self::refuse(target)
     }
 }

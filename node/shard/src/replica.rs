@@ -24,11 +24,11 @@ use crate::error::{Fault, ShutdownTimeout, StartError};
 use crate::handle::{Inner, NOTHING_HEARD, ShardHandle};
 use crate::machine::{Machine, Services};
 use crate::network::Network;
-use crate::ports::{ApplyObserver, Clock, StateStore, Storage, Wire};
+use crate::node_heartbeat::{self, Neighbours};
+use crate::ports::{ApplyObserver, Clock, StateStore, Storage, Transport};
 use crate::propose::{Admission, HybridClock};
 use crate::settings::Settings;
 use crate::types::{Member, ReplicaId};
-use crate::vouch::{self, Neighbours};
 use crate::{snapshot_need, telemetry};
 
 const READY_POLL: Duration = Duration::from_millis(20);
@@ -73,7 +73,7 @@ pub struct Ports<S> {
     /// Log and state.
     pub storage: Arc<S>,
     /// The network between nodes.
-    pub wire: Arc<dyn Wire>,
+    pub wire: Arc<dyn Transport>,
     /// Derived indexes.
     pub observer: Arc<dyn ApplyObserver>,
     /// Wall time for stamps.
@@ -143,7 +143,7 @@ impl Shards {
         keepers.spawn(snapshots.instrument(span));
         let neighbours = Arc::new(Neighbours::new(&settings));
         let found = Arc::clone(&handles);
-        let vouching = vouch::keep(
+        let vouching = node_heartbeat::keep(
             all(&handles),
             move |shard| reading(&found).get(&shard).cloned(),
             Arc::clone(&neighbours),

@@ -20,6 +20,7 @@ mod log_check;
 mod moving;
 mod open;
 mod options;
+mod paced_writer;
 #[cfg(feature = "planted-bugs")]
 pub mod planted;
 mod raft_log;
@@ -28,7 +29,6 @@ mod scrub;
 mod set_aside;
 mod snapshot;
 mod state_machine;
-mod steady_file;
 mod tables;
 mod tuning;
 mod usage;

@@ -10,7 +10,7 @@
 //! it is complete, and only one at a time is published ([`Snapshots`]).
 
 mod files;
-mod turns;
+mod locks;
 
 use std::fs::{self, File};
 use std::io;
@@ -26,8 +26,8 @@ use crate::fault::Fault;
 use crate::key_kind::{Family, MetaKind};
 use crate::keys;
 use crate::open::Database;
-use crate::steady_file::SteadyFile;
-pub(crate) use turns::Snapshots;
+use crate::paced_writer::PacedWriter;
+pub(crate) use locks::Snapshots;
 
 use files::{
     MANIFEST, Manifest, copy_verified, damaged, file_fault, read_manifest, read_rows, write_manifest, write_rows,
@@ -337,7 +337,7 @@ fn adopt(from: &Path, manifest: &Manifest, unfinished: &Path, finished: &Path) -
     remove(unfinished)?;
     fs::create_dir_all(unfinished).map_err(failed)?;
     for file in &manifest.files {
-        let mut copy = SteadyFile::create(&unfinished.join(&file.name)).map_err(failed)?;
+        let mut copy = PacedWriter::create(&unfinished.join(&file.name)).map_err(failed)?;
         copy_verified(from, file, &mut copy)?;
         copy.finish().map_err(failed)?;
     }

@@ -17,8 +17,8 @@ use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use waggle_store::{Database, Start, StoreOptions};
 
-use super::keeper::STOP_TIME_MAX;
-use super::{Hosted, Keeper, Known, Peers};
+use super::reconciler::STOP_TIME_MAX;
+use super::{Hosted, Peers, PlacementCache, Reconciler};
 use crate::engine::Engine;
 use crate::engine::in_place::InPlace;
 use crate::node::{ClusterOrigin, NodeOptions};
@@ -59,7 +59,7 @@ pub(crate) async fn options_to_wait(options: &NodeOptions, error: &StartError, n
         return None;
     }
     let (node, state) = (options.identity.node, InPlace::load(&options.cluster_dir));
-    let placement = Known::read(&options.cluster_dir.join("placement"), options.identity.cluster)?;
+    let placement = PlacementCache::read(&options.cluster_dir.join("placement"), options.identity.cluster)?;
     if placement
         .replicas_on(node)
         .any(|(shard, _)| other_voters(&placement, shard, node) < 2)
@@ -102,7 +102,7 @@ fn other_voters(placement: &Placement, shard: ShardId, node: NodeId) -> usize {
         .count()
 }
 
-impl Keeper {
+impl Reconciler {
     /// Returns whether replicas must be neither started nor deleted in this round.
     pub(super) async fn repair_in_place(self: &Arc<Self>, placement: &Placement) -> bool {
         let (engine, held) = (&self.engine, self.hosted.all());

@@ -14,9 +14,9 @@ use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use waggle_shard::{Follower, Member, Role, ShardHandle, Status};
 
-use super::heir::{READY_TIME_MAX, hand_over};
+use super::leader_transfer::{READY_TIME_MAX, hand_over};
 use crate::engine::repair::LAG_MAX;
-use crate::engine::{Engine, fitness};
+use crate::engine::{Engine, leader_eligibility};
 
 /// Shards that are looked after at the same time.
 const AT_ONCE: usize = 16;
@@ -156,13 +156,13 @@ pub(crate) fn best_of(handle: &ShardHandle, among: &[u64]) -> Option<u64> {
 }
 
 /// Which nodes would keep an office that they are given, asked once for each in a round.
-struct Heirs<'a> {
+struct TransferTargets<'a> {
     engine: &'a Engine,
     placement: &'a Placement,
     known: BTreeMap<NodeId, bool>,
 }
 
-impl<'a> Heirs<'a> {
+impl<'a> TransferTargets<'a> {
     fn new(engine: &'a Engine, placement: &'a Placement) -> Self {
         Self {
             engine,
@@ -199,8 +199,8 @@ async fn would_lead(engine: &Engine, placement: &Placement, node: NodeId, patien
 /// still, or because it is being drained. A shard stays where no other node would take it. Gives how many were handed
 /// over.
 pub(crate) async fn give_away(engine: &Arc<Engine>, placement: &Placement, most: usize) -> usize {
-    let stands_still = fitness::stands_still(engine);
-    let mut heirs = Heirs::new(engine, placement);
+    let stands_still = leader_eligibility::stands_still(engine);
+    let mut heirs = TransferTargets::new(engine, placement);
     let mut handed: Vec<(ShardHandle, u64)> = Vec::new();
     let mut is_urgent = stands_still;
     for handle in engine.shards.handles().into_iter().filter(ShardHandle::leads) {
@@ -273,7 +273,7 @@ pub(crate) async fn balance(
     most: usize,
 ) -> Vec<ShardId> {
     let preferred = placement::preferred_leaders(placement);
-    let mut heirs = Heirs::new(engine, placement);
+    let mut heirs = TransferTargets::new(engine, placement);
     let (mut tried, mut moved) = (0, Vec::new());
     // One for all of a round: the next one has other things to look after.
     let ready_by = ready_by();

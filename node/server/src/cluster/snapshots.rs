@@ -19,7 +19,7 @@ use tonic::{Status, Streaming};
 use waggle_domain::cluster::meta::ShardId;
 use waggle_proto::wire::snapshot_piece::{FileEnd, FileStart, Install, Piece, SnapshotHead};
 use waggle_proto::wire::{SnapshotPiece, SnapshotProgressReply, SnapshotProgressRequest};
-use waggle_shard::{CallKind, Frame, SnapshotFiles, Target, WireError};
+use waggle_shard::{CallKind, Frame, SnapshotFiles, Target, TransportError};
 
 use super::Peers;
 use crate::error::CallError;
@@ -46,13 +46,13 @@ pub(super) async fn send(
     frame: Frame,
     files: &SnapshotFiles,
     (turn, time_max): (OwnedSemaphorePermit, Duration),
-) -> Result<Bytes, WireError> {
+) -> Result<Bytes, TransportError> {
     let deadline = tokio::time::Instant::now() + time_max;
-    let late = |_| WireError::Timeout { after: time_max };
-    let lost = |why: String| WireError::Lost(why);
+    let late = |_| TransportError::Timeout { after: time_max };
+    let lost = |why: String| TransportError::Lost(why);
     let mut client = peers
         .cluster(target.member.node(), &target.member.address)
-        .map_err(|error| WireError::Unreachable(error.to_string()))?;
+        .map_err(|error| TransportError::Unreachable(error.to_string()))?;
     let directory = &*files.directory;
     let manifest = fs::read(directory.join(MANIFEST)).await;
     let manifest = manifest.map_err(|error| lost(format!("read the manifest: {error}")))?;
@@ -98,13 +98,13 @@ pub(super) async fn send(
             REFUSAL_TIME_MAX
         };
         tokio::time::sleep(answer_time).await;
-        Err(fed.map_or_else(lost, |()| WireError::Timeout { after: answer_time }))
+        Err(fed.map_or_else(lost, |()| TransportError::Timeout { after: answer_time }))
     };
     tokio::select! {
         answer = sending => match answer {
             Ok(answer) => Ok(answer.into_inner().body.into()),
             // Who refuses has a reason that lasts: it installs another snapshot, or has no room.
-            Err(status) if !status.details().is_empty() => Err(WireError::Unreachable(status.message().to_owned())),
+            Err(status) if !status.details().is_empty() => Err(TransportError::Unreachable(status.message().to_owned())),
             Err(status) => Err(lost(status.message().to_owned())),
         },
         given_up = feeding => given_up,

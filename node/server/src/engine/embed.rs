@@ -23,8 +23,8 @@ use waggle_recall::encoder::folder::ModelFolder;
 use waggle_recall::encoder::{self, DIMENSIONS, Encoder, EncoderPool, KernelChoice, Priority};
 
 use crate::engine::EngineOptions;
-use crate::engine::known::Known;
 use crate::engine::peers::Peers;
+use crate::engine::placement_cache::PlacementCache;
 use crate::error::CallError;
 use crate::timings::{self, Phase};
 use endpoint::Endpoint;
@@ -151,7 +151,7 @@ impl Embedder {
     }
 
     /// From now on, other nodes may take texts.
-    pub(crate) fn use_peers(&self, this: NodeId, peers: &Peers, placement: Arc<Known>) {
+    pub(crate) fn use_peers(&self, this: NodeId, peers: &Peers, placement: Arc<PlacementCache>) {
         self.offload.get_or_init(|| Offload::new(this, peers, placement));
     }
 

@@ -16,7 +16,7 @@ use waggle_proto::introduction::Introduction;
 use waggle_proto::wire::ErrorDetail;
 use waggle_proto::wire::cluster_service_client::ClusterServiceClient;
 
-use super::known::Known;
+use super::placement_cache::PlacementCache;
 use crate::error::CallError;
 
 /// Calls to another node, which says which cluster they come from.
@@ -53,7 +53,7 @@ impl Dial for NoPeers {
 pub(crate) struct Peers {
     this: NodeId,
     dial: Arc<dyn Dial>,
-    known: OnceLock<Arc<Known>>,
+    known: OnceLock<Arc<PlacementCache>>,
     channels: Mutex<HashMap<NodeId, (String, Channel)>>,
     /// An outdated address of a node, and its new one.
     moves: Arc<Mutex<HashMap<NodeId, (String, String)>>>,
@@ -82,7 +82,7 @@ impl Peers {
     }
 
     /// From now on addresses are looked up here.
-    pub(crate) fn look_up_in(&self, known: Arc<Known>) {
+    pub(crate) fn look_up_in(&self, known: Arc<PlacementCache>) {
         let _ = self.known.set(known);
     }
 

@@ -19,7 +19,7 @@ use waggle_proto::wire::{AuditReply, AuditRequest};
 use waggle_shard::Proposal;
 
 use crate::call::Call;
-use crate::engine::{Engine, fitness};
+use crate::engine::{Engine, leader_eligibility};
 use crate::error::CallError;
 
 /// AuditService.
@@ -130,7 +130,7 @@ impl Target<'_> {
 
     async fn propose(&self, principal: Principal, step: Step) -> Result<(), CallError> {
         // A proposal stays in memory until it is on disk.
-        if fitness::stands_still(self.engine) {
+        if leader_eligibility::stands_still(self.engine) {
             let retry_after = std::time::Duration::from_secs(1);
             return Err(CallError::unavailable("the leader's disk is stalled", retry_after));
         }

@@ -22,7 +22,7 @@ use waggle_proto::wire::{
 use waggle_shard::Proposal;
 
 use crate::cluster::{READY_TIME_MAX, best_of, hand_over};
-use crate::engine::{Engine, fitness};
+use crate::engine::{Engine, leader_eligibility};
 use crate::error::CallError;
 
 /// Tries when somebody else changes the placement at the same time.
@@ -130,7 +130,7 @@ pub(super) async fn set_node_state(
         let next = placement::with_node_state(&now, NodeId(request.node), state)
             .map_err(|refused| CallError::invalid("node", refused.0))?;
         if state == NodeState::Decommissioning {
-            let checked = placement::check_takers(&next, &|node| fitness::health(engine, node));
+            let checked = placement::check_takers(&next, &|node| leader_eligibility::health(engine, node));
             checked.map_err(|refused| CallError::invalid("node", refused.0))?;
         }
         match propose(engine, &request.principal, Command::ChangePlacement(next.clone())).await? {
@@ -179,7 +179,7 @@ pub(super) async fn plan(engine: &Arc<Engine>, request: PlanClusterRequest) -> R
         };
         let (mut grows, mut slots_to_move) = (false, 0);
         if request.shards != 0 {
-            let health = |node| fitness::health(engine, node);
+            let health = |node| leader_eligibility::health(engine, node);
             let occupied = occupied_slots(engine).await?;
             let is_empty = |slot| occupied.as_ref().is_some_and(|occupied| !occupied.contains(&slot));
             grows = growth::grow_with_empty(&mut next, request.shards, &health, &is_empty, engine.clock.wall())

@@ -25,8 +25,8 @@ fn is_conflict(result: Result<AppendResult<Types>, RpcError>) -> bool {
 /// A follower with the entries up to an index, which a test can lower.
 struct Disk(AtomicU64);
 
-impl Wire for Disk {
-    fn call(&self, _: &Target, frame: Frame, _: Duration) -> BoxFuture<'static, Result<Bytes, WireError>> {
+impl Transport for Disk {
+    fn call(&self, _: &Target, frame: Frame, _: Duration) -> BoxFuture<'static, Result<Bytes, TransportError>> {
         let request = AppendEntriesRequest::<Types>::from_bytes(&frame.body).unwrap();
         let response = if request.prev_log_id.unwrap().index > self.0.load(Ordering::Relaxed) {
             AppendResponse::Conflict
@@ -44,7 +44,7 @@ impl Wire for Disk {
         frame: Frame,
         files: SnapshotFiles,
         timeout: Duration,
-    ) -> BoxFuture<'static, Result<Bytes, WireError>> {
+    ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
         NoRemote.send_snapshot(target, frame, files, timeout)
     }
 }
@@ -52,7 +52,7 @@ impl Wire for Disk {
 #[tokio::test]
 async fn only_a_conflict_with_what_was_acknowledged_to_this_leader_is_a_reversion() {
     let (disk, signals) = (Arc::new(Disk(4.into())), Arc::new(LeaderSignals::default()));
-    let wire: Arc<dyn Wire> = Arc::clone(&disk) as _;
+    let wire: Arc<dyn Transport> = Arc::clone(&disk) as _;
     let connection = Network::new(ShardId(1), 1, &wire, Arc::clone(&signals), Duration::from_secs(1))
         .new_client(2, &Member::default())
         .await;

@@ -14,7 +14,7 @@ use crate::fault::Fault;
 use crate::key_kind::Family;
 use crate::keys::{self, SHARD_BYTES};
 use crate::open::Database;
-use crate::steady_file::SteadyFile;
+use crate::paced_writer::PacedWriter;
 
 pub(super) const MANIFEST: &str = "manifest";
 const FORMAT: u32 = 1;
@@ -66,7 +66,7 @@ pub(super) fn write_rows(
     let name = format!("{}.rows", family.name());
     let path = into.join(&name);
     let failed = |error: io::Error| file_fault("write a snapshot", &path, &error);
-    let sink = Hashing::new(BufWriter::new(SteadyFile::create(&path).map_err(failed)?));
+    let sink = Hashing::new(BufWriter::new(PacedWriter::create(&path).map_err(failed)?));
     let mut out = zstd::Encoder::new(sink, COMPRESSION_LEVEL).map_err(failed)?;
 
     let (first, end) = keys::shard_range(shard);

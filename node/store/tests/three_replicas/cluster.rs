@@ -8,7 +8,7 @@ use waggle_domain::cluster::meta::{NodeId, ShardId};
 use waggle_shard::{Config, Member, NoObserver, Origin, Ports, ReplicaConfig, Settings, ShardHandle, Shards};
 use waggle_store::RaftStore;
 
-use super::links::{Links, NodeWire};
+use super::links::{Links, NodeTransport};
 use crate::raft_support::{TIMEOUT, WallClock, create_tenant, open_store};
 
 pub(crate) const NODES: [u64; 3] = [1, 2, 3];
@@ -86,7 +86,7 @@ impl Cluster {
         };
         let ports = Ports {
             storage: Arc::clone(&self.stores[&node]),
-            wire: Arc::new(NodeWire {
+            wire: Arc::new(NodeTransport {
                 from: node,
                 links: Arc::clone(&self.links),
             }),

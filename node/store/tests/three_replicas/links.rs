@@ -9,11 +9,11 @@ use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_stream::wrappers::ReceiverStream;
-use waggle_shard::{CallKind, Frame, Shards, SnapshotFiles, Target, Wire, WireError};
+use waggle_shard::{CallKind, Frame, Shards, SnapshotFiles, Target, Transport, TransportError};
 
 use super::cluster::NODES;
 
-type Answer = oneshot::Sender<Result<Bytes, WireError>>;
+type Answer = oneshot::Sender<Result<Bytes, TransportError>>;
 type Call = (Target, Frame, Answer);
 
 /// The links between the nodes.
@@ -89,7 +89,7 @@ impl Links {
             return;
         }
         let Some(shards) = self.running.lock().unwrap().get(&to).cloned() else {
-            let _ = answer.send(Err(WireError::Unreachable("the node is down".to_owned())));
+            let _ = answer.send(Err(TransportError::Unreachable("the node is down".to_owned())));
             return;
         };
         let said = if frame.kind == CallKind::Vouch {
@@ -106,31 +106,36 @@ impl Links {
         }
         drop(self.held.subscribe().wait_for(|held| !held.contains(&to)).await);
         if !self.is_cut(to, from) {
-            let _ = answer.send(said.map_err(WireError::Unreachable));
+            let _ = answer.send(said.map_err(TransportError::Unreachable));
         }
     }
 }
 
-pub(crate) struct NodeWire {
+pub(crate) struct NodeTransport {
     pub(crate) from: u64,
     pub(crate) links: Arc<Links>,
 }
 
-impl Wire for NodeWire {
-    fn call(&self, target: &Target, frame: Frame, timeout: Duration) -> BoxFuture<'static, Result<Bytes, WireError>> {
+impl Transport for NodeTransport {
+    fn call(
+        &self,
+        target: &Target,
+        frame: Frame,
+        timeout: Duration,
+    ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
         let (send, receive) = oneshot::channel();
         let stream = self.links.stream(self.from, target.member.node);
         let sent = stream.try_send((target.clone(), frame, send)).is_ok();
         Box::pin(async move {
             match tokio::time::timeout(timeout, receive).await {
                 Ok(Ok(answer)) => answer,
-                _ if !sent => Err(WireError::Lost("full".to_owned())),
+                _ if !sent => Err(TransportError::Lost("full".to_owned())),
                 // A message that got lost on the way: its sender hears nothing.
                 Ok(Err(_)) => {
                     tokio::time::sleep(timeout).await;
-                    Err(WireError::Timeout { after: timeout })
+                    Err(TransportError::Timeout { after: timeout })
                 }
-                Err(_) => Err(WireError::Timeout { after: timeout }),
+                Err(_) => Err(TransportError::Timeout { after: timeout }),
             }
         })
     }
@@ -141,17 +146,17 @@ impl Wire for NodeWire {
         frame: Frame,
         files: SnapshotFiles,
         _timeout: Duration,
-    ) -> BoxFuture<'static, Result<Bytes, WireError>> {
+    ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
         let (from, to) = (self.from, target.member.node);
         let running = self.links.running.lock().unwrap().get(&to).cloned();
         let handle = running.and_then(|shards| shards.get(target.shard));
         let is_cut = self.links.is_cut(from, to) || self.links.is_cut(to, from);
         Box::pin(async move {
             let Some(handle) = handle.filter(|_| !is_cut) else {
-                return Err(WireError::Unreachable("the node is down".to_owned()));
+                return Err(TransportError::Unreachable("the node is down".to_owned()));
             };
             let answered = handle.answer_snapshot(frame, files).await;
-            answered.map_err(|error| WireError::Lost(error.to_string()))
+            answered.map_err(|error| TransportError::Lost(error.to_string()))
         })
     }
 }

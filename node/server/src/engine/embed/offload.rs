@@ -11,8 +11,8 @@ use waggle_proto::wire::embed_reply::Embedding;
 use waggle_proto::wire::{EmbedReply, EmbedRequest};
 use waggle_recall::encoder::Vector;
 
-use crate::engine::known::Known;
 use crate::engine::peers::Peers;
+use crate::engine::placement_cache::PlacementCache;
 
 /// The largest batch that is sent.
 pub(super) const TEXTS_MAX: usize = 64;
@@ -29,7 +29,7 @@ pub(super) struct Offload {
     this: NodeId,
     /// With connections of their own, so that texts never delay replication.
     peers: Peers,
-    placement: Arc<Known>,
+    placement: Arc<PlacementCache>,
     loads: Mutex<BTreeMap<NodeId, Load>>,
 }
 
@@ -48,7 +48,7 @@ pub(super) struct Assignment<'a> {
 }
 
 impl Offload {
-    pub(super) fn new(this: NodeId, peers: &Peers, placement: Arc<Known>) -> Self {
+    pub(super) fn new(this: NodeId, peers: &Peers, placement: Arc<PlacementCache>) -> Self {
         Self {
             this,
             peers: peers.with_own_channels(),

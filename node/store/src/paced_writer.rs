@@ -9,12 +9,12 @@ const UNSYNCED_MAX: usize = 1 << 20;
 
 /// A file that goes to the disk while it is written. One that went there in one piece at the end would keep the log's syncs,
 /// and with them every writer, waiting for as long as that takes.
-pub(crate) struct SteadyFile {
+pub(crate) struct PacedWriter {
     file: File,
     unsynced: usize,
 }
 
-impl SteadyFile {
+impl PacedWriter {
     /// A new file, or an empty one instead of what was there.
     pub(crate) fn create(path: &Path) -> io::Result<Self> {
         let file = File::create(path)?;
@@ -27,7 +27,7 @@ impl SteadyFile {
     }
 }
 
-impl Write for SteadyFile {
+impl Write for PacedWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let written = self.file.write(bytes)?;
         self.unsynced += written;

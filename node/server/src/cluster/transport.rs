@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 use waggle_config::runtime::tasks::{Kind, Tasks};
 use waggle_domain::cluster::meta::NodeId;
 use waggle_proto::wire::{ReplicaAnswer, ReplicaFrame};
-use waggle_shard::{Frame, SnapshotFiles, Target, Wire, WireError};
+use waggle_shard::{Frame, SnapshotFiles, Target, Transport, TransportError};
 
 use super::{Peers, snapshots};
 use crate::engine::Engine;
@@ -37,7 +37,7 @@ const SILENT_TIME_MIN: Duration = Duration::from_secs(2);
 const PENDING_SWEEP: usize = 4_096;
 
 /// The network of one node.
-pub(crate) struct GrpcWire {
+pub(crate) struct GrpcTransport {
     peers: Arc<Peers>,
     links: Mutex<HashMap<NodeId, Arc<Link>>>,
     tasks: Tasks,
@@ -47,7 +47,7 @@ pub(crate) struct GrpcWire {
     pub(crate) engine: OnceLock<Weak<Engine>>,
 }
 
-type Answer = oneshot::Receiver<Result<Bytes, WireError>>;
+type Answer = oneshot::Receiver<Result<Bytes, TransportError>>;
 
 /// Frames above this take their time on a slow wire.
 const SMALL_FRAME_BYTES: usize = 64 << 10;
@@ -70,7 +70,7 @@ struct LinkState {
     silent: u32,
     /// When the first of them occurred.
     silent_since: Option<Instant>,
-    waiting: HashMap<u64, oneshot::Sender<Result<Bytes, WireError>>>,
+    waiting: HashMap<u64, oneshot::Sender<Result<Bytes, TransportError>>>,
     /// Large frames without an answer, and what each may take at 8 Mbit/s. What openraft waits is meant for heartbeats: entries of
     /// megabytes that were given up after that would be sent again and again, and all behind them would wait.
     large: VecDeque<(u64, Duration)>,
@@ -81,7 +81,7 @@ struct LinkState {
     told_down: bool,
 }
 
-impl GrpcWire {
+impl GrpcTransport {
     pub(crate) fn new(peers: Arc<Peers>, tasks: Tasks) -> Self {
         Self {
             peers,
@@ -106,11 +106,11 @@ impl GrpcWire {
 
     /// Hands a message over; the receiver hears of the answer, or of the end of the stream. The time is what the frames before
     /// this one and itself may take on the wire.
-    fn hand_over(&self, link: &Arc<Link>, target: &Target, frame: Frame) -> Result<(Answer, Duration), WireError> {
+    fn hand_over(&self, link: &Arc<Link>, target: &Target, frame: Frame) -> Result<(Answer, Duration), TransportError> {
         let mut state = link.state.lock();
         if let Some((until, why)) = &state.down_until {
             if Instant::now() < *until {
-                return Err(WireError::Unreachable(why.clone()));
+                return Err(TransportError::Unreachable(why.clone()));
             }
             state.down_until = None;
         }
@@ -138,7 +138,7 @@ impl GrpcWire {
         };
         stream
             .try_send(message)
-            .map_err(|_| WireError::Lost(format!("the stream to {} accepts no more messages", link.node)))?;
+            .map_err(|_| TransportError::Lost(format!("the stream to {} accepts no more messages", link.node)))?;
         let (answered, answer) = oneshot::channel();
         if state.waiting.len() >= PENDING_SWEEP {
             state.waiting.retain(|_, waiting| !waiting.is_closed());
@@ -178,7 +178,7 @@ impl GrpcWire {
             };
             tracing::debug!(node = %link.node, why, waiting = waiting.len(), "the stream to another node closed");
             for (_, answered) in waiting {
-                let _ = answered.send(Err(WireError::Lost(why.clone())));
+                let _ = answered.send(Err(TransportError::Lost(why.clone())));
             }
         });
         (send, end)
@@ -274,18 +274,23 @@ fn answered(link: &Link, answer: ReplicaAnswer) {
     let result = if answer.refused.is_empty() {
         Ok(Bytes::from(answer.body))
     } else {
-        Err(WireError::Unreachable(answer.refused))
+        Err(TransportError::Unreachable(answer.refused))
     };
     // Whoever asked may have given up.
     let _ = waiting.send(result);
 }
 
-impl Wire for GrpcWire {
-    fn call(&self, target: &Target, frame: Frame, timeout: Duration) -> BoxFuture<'static, Result<Bytes, WireError>> {
+impl Transport for GrpcTransport {
+    fn call(
+        &self,
+        target: &Target,
+        frame: Frame,
+        timeout: Duration,
+    ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
         let engine = self.engine.get().and_then(Weak::upgrade);
         if engine.is_some_and(|engine| engine.abstains(target.shard, frame.kind)) {
             let why = "this replica has lost entries, so it asks for no votes";
-            return Box::pin(async { Err(WireError::Unreachable(why.to_owned())) });
+            return Box::pin(async { Err(TransportError::Unreachable(why.to_owned())) });
         }
         let link = self.link(target.member.node());
         let handed_over = self.hand_over(&link, target, frame);
@@ -293,10 +298,10 @@ impl Wire for GrpcWire {
             let (answer, busy) = handed_over?;
             match tokio::time::timeout(timeout + busy, answer).await {
                 Ok(Ok(result)) => result,
-                Ok(Err(_)) => Err(WireError::Lost("the stream has ended".to_owned())),
+                Ok(Err(_)) => Err(TransportError::Lost("the stream has ended".to_owned())),
                 Err(_) => {
                     link.timed_out();
-                    Err(WireError::Timeout { after: timeout })
+                    Err(TransportError::Timeout { after: timeout })
                 }
             }
         })
@@ -308,20 +313,20 @@ impl Wire for GrpcWire {
         frame: Frame,
         files: SnapshotFiles,
         timeout: Duration,
-    ) -> BoxFuture<'static, Result<Bytes, WireError>> {
+    ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
         let engine = self.engine.get().and_then(Weak::upgrade);
         if engine.is_some_and(|engine| !engine.may_send_snapshot(target.shard)) {
             let why = "this replica is damaged or has left, so another sends the snapshot";
-            return Box::pin(async { Err(WireError::Unreachable(why.to_owned())) });
+            return Box::pin(async { Err(TransportError::Unreachable(why.to_owned())) });
         }
         let (peers, sending, target) = (Arc::clone(&self.peers), Arc::clone(&self.sending), target.clone());
         let link = self.link(target.member.node());
         Box::pin(async move {
             let at_node = tokio::time::timeout(timeout, link.snapshots.acquire()).await;
-            let _at_node = at_node.map_err(|_| WireError::Timeout { after: timeout })?;
+            let _at_node = at_node.map_err(|_| TransportError::Timeout { after: timeout })?;
             let turn = tokio::time::timeout(timeout, sending.acquire_owned()).await;
-            let turn = turn.map_err(|_| WireError::Timeout { after: timeout })?;
-            let turn = turn.map_err(|_| WireError::Lost("the node is stopping".to_owned()))?;
+            let turn = turn.map_err(|_| TransportError::Timeout { after: timeout })?;
+            let turn = turn.map_err(|_| TransportError::Lost("the node is stopping".to_owned()))?;
             snapshots::send(&peers, &target, frame, &files, (turn, timeout)).await
         })
     }

@@ -25,19 +25,19 @@ pub(crate) struct Outbox(Mutex<Waiting>);
 #[derive(Default)]
 struct Waiting {
     proposals: Vec<(Command, Responder, Arc<Permit>)>,
-    course: Arc<Course>,
+    course: Arc<BatchProgress>,
 }
 
 /// How far the proposals of one handing over got.
 #[derive(Default)]
-struct Course {
+struct BatchProgress {
     taken: AtomicUsize,
     refused: OnceLock<Fatal<Types>>,
 }
 
 /// The place of one proposal.
 pub(crate) struct Place {
-    course: Arc<Course>,
+    course: Arc<BatchProgress>,
     number: usize,
 }
 

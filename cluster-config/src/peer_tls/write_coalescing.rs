@@ -16,13 +16,13 @@ const GATHERED_BYTES: usize = 32 * 1024;
 const ENOUGH_BYTES: usize = 8 * 1024;
 
 #[derive(Debug)]
-pub(super) struct Gathered<S> {
+pub(super) struct CoalescingWriter<S> {
     inner: BufWriter<S>,
     /// The present flush has let the others go first.
     has_waited: bool,
 }
 
-impl<S: AsyncWrite> Gathered<S> {
+impl<S: AsyncWrite> CoalescingWriter<S> {
     pub(super) fn new(stream: S) -> Self {
         Self {
             inner: BufWriter::with_capacity(GATHERED_BYTES, stream),
@@ -31,14 +31,14 @@ impl<S: AsyncWrite> Gathered<S> {
     }
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Gathered<S> {
+impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for CoalescingWriter<S> {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.inner).poll_read(cx, buf)
     }
 }
 
 /// Not vectored, on purpose: h2 then puts frames up to a kilobyte side by side instead of flushing after each.
-impl<S: AsyncWrite + Unpin> AsyncWrite for Gathered<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for CoalescingWriter<S> {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.inner).poll_write(cx, buf)
     }
@@ -88,7 +88,7 @@ mod tests {
 
     #[tokio::test]
     async fn what_is_written_before_a_flush_had_its_turn_goes_out_with_it() {
-        let mut stream = Gathered::new(Writes::default());
+        let mut stream = CoalescingWriter::new(Writes::default());
         stream.write_all(&[0; 9]).await.expect("write");
         assert!(
             stream.flush().now_or_never().is_none(),
@@ -104,7 +104,7 @@ mod tests {
     #[tokio::test]
     async fn nothing_is_lost_when_a_connection_is_closed_without_a_flush() {
         let (ours, mut theirs) = tokio::io::duplex(64);
-        let mut stream = Gathered::new(ours);
+        let mut stream = CoalescingWriter::new(ours);
         stream.write_all(b"last words").await.expect("write");
         stream.shutdown().await.expect("shut down");
         let mut heard = String::new();

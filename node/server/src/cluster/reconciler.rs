@@ -24,7 +24,7 @@ use waggle_store::RaftStore;
 use super::change::change_placement;
 use super::{Hosted, Incoming, leading};
 use crate::engine::agenda::MetaChanges;
-use crate::engine::{Engine, fitness};
+use crate::engine::{Engine, leader_eligibility};
 use crate::error::CallError;
 use crate::jobs::{Job, Jobs, Round};
 
@@ -46,7 +46,7 @@ const KEEP_TIME_MAX: Duration = Duration::from_secs(1);
 const NO_NEWS_MAX: Duration = Duration::from_secs(5);
 
 /// What the tasks share.
-pub(crate) struct Keeper {
+pub(crate) struct Reconciler {
     pub(crate) engine: Arc<Engine>,
     pub(crate) ports: Ports<RaftStore>,
     pub(crate) hosted: Hosted,
@@ -74,7 +74,7 @@ pub(crate) fn origin_if_empty(placement: &Placement, shard: ShardId, replica: u6
     }
 }
 
-impl Keeper {
+impl Reconciler {
     pub(crate) fn start_jobs(self, jobs: &Jobs) {
         let keeper = Arc::new(self);
         let changed = || keeper.engine.placement.watch();
@@ -93,7 +93,7 @@ impl Keeper {
 }
 
 /// Starts and removes this node's replicas.
-struct Replicas(Arc<Keeper>, Receiver<u64>);
+struct Replicas(Arc<Reconciler>, Receiver<u64>);
 
 impl Job for Replicas {
     const NAME: &str = "replicas";
@@ -110,7 +110,7 @@ impl Job for Replicas {
 }
 
 /// Does the work of a leader.
-struct Leadership(Arc<Keeper>, Receiver<u64>);
+struct Leadership(Arc<Reconciler>, Receiver<u64>);
 
 impl Job for Leadership {
     const NAME: &str = "leadership";
@@ -128,7 +128,7 @@ impl Job for Leadership {
 
 /// Takes placements, and whether repair is paused, from our own replica of the meta shard.
 struct LocalPlacement {
-    keeper: Arc<Keeper>,
+    keeper: Arc<Reconciler>,
     changes: MetaChanges,
     applied: Option<u64>,
 }
@@ -165,7 +165,7 @@ impl Job for LocalPlacement {
 /// Takes placements from other nodes, from each in turn. A node with a replica of the meta shard does it too: one that was
 /// removed from that shard may never hear so from the shard, and would trust its old rows for ever.
 struct RemotePlacement {
-    keeper: Arc<Keeper>,
+    keeper: Arc<Reconciler>,
     turn: usize,
 }
 
@@ -200,7 +200,7 @@ impl Job for RemotePlacement {
 }
 
 /// Ends when the stream does, or has brought no news for a while: then it is another node's turn.
-async fn watch(keeper: &Arc<Keeper>, channel: tonic::transport::Channel, known_version: u64) -> Status {
+async fn watch(keeper: &Arc<Reconciler>, channel: tonic::transport::Channel, known_version: u64) -> Status {
     let mut client = MetaServiceClient::new(channel);
     let request = wire::WatchPlacementRequest { known_version };
     let mut placements = match tokio::time::timeout(NO_NEWS_MAX, client.watch_placement(request)).await {
@@ -230,12 +230,12 @@ async fn watch(keeper: &Arc<Keeper>, channel: tonic::transport::Channel, known_v
     }
 }
 
-impl Keeper {
+impl Reconciler {
     /// Any change of membership or leadership wakes its shard.
     fn idle_pause(&self) -> Option<Duration> {
         let handles = self.engine.shards.handles();
         let is_idle = !handles.is_empty() && handles.iter().all(ShardHandle::is_dormant);
-        (is_idle && !fitness::is_unfit(&self.engine)).then_some(IDLE_ROUND_EVERY)
+        (is_idle && !leader_eligibility::is_unfit(&self.engine)).then_some(IDLE_ROUND_EVERY)
     }
 
     /// Starts the replicas that this node is to hold and removes those that it is not.
@@ -370,9 +370,9 @@ impl Keeper {
     /// Tends the shards that this node leads; on the leader of the meta shard, decides what the placement becomes.
     async fn lead(self: &Arc<Self>) {
         let placement = self.engine.placement.load().clone();
-        if fitness::is_unfit(&self.engine) {
+        if leader_eligibility::is_unfit(&self.engine) {
             // First, and all at once where the disk stands still: what follows waits for it.
-            let stands_still = fitness::stands_still(&self.engine);
+            let stands_still = leader_eligibility::stands_still(&self.engine);
             let most = if stands_still { usize::MAX } else { MOVES_MAX };
             leading::give_away(&self.engine, &placement, most).await;
         }
@@ -403,7 +403,7 @@ impl Keeper {
 
     /// What the placement becomes. Only the leader of the meta shard decides.
     fn decide(&self, now: &Placement) -> Option<Placement> {
-        let health = |node| fitness::health(&self.engine, node);
+        let health = |node| leader_eligibility::health(&self.engine, node);
         let monitor = self.engine.repair.monitor.read().clone();
         let next = repair::decide(
             now,

@@ -23,7 +23,7 @@ use crate::codec::Malformed;
 use crate::dormant::Wake;
 use crate::handle::ShardHandle;
 use crate::message::{Message, Vouch, VouchAnswer, Vouched};
-use crate::ports::{CallKind, Target, Wire, WireError};
+use crate::ports::{CallKind, Target, Transport, TransportError};
 use crate::settings::Settings;
 use crate::types::ReplicaId;
 
@@ -153,7 +153,7 @@ fn pass(settings: &Settings) -> Duration {
 /// What was asked of a node, and its answer.
 struct Asked {
     followers: Vec<(ShardId, ReplicaId)>,
-    answer: Result<Bytes, WireError>,
+    answer: Result<Bytes, TransportError>,
 }
 
 /// Watches, vouches, and lets leaders sleep, until it is dropped.
@@ -161,7 +161,7 @@ pub(crate) async fn keep(
     all: impl Fn() -> Vec<ShardHandle>,
     get: impl Fn(ShardId) -> Option<ShardHandle>,
     neighbours: Arc<Neighbours>,
-    wire: Arc<dyn Wire>,
+    wire: Arc<dyn Transport>,
     settings: Arc<Settings>,
 ) {
     let mut passes = tokio::time::interval(pass(&settings));
@@ -273,7 +273,7 @@ fn vouches(handles: &[ShardHandle], incarnation: u64, with_list: bool) -> Vec<(T
     by_node.into_values().collect()
 }
 
-fn ask(wire: &dyn Wire, target: Target, vouch: Vouch, timeout: Duration) -> BoxFuture<'static, Asked> {
+fn ask(wire: &dyn Transport, target: Target, vouch: Vouch, timeout: Duration) -> BoxFuture<'static, Asked> {
     let followers = vouch
         .sleeping
         .iter()

@@ -32,9 +32,9 @@ struct Silence {
 
 /// Nodes that did not answer when they were asked last.
 #[derive(Default)]
-pub(super) struct Detours(RwLock<HashMap<NodeId, Silence>>);
+pub(super) struct RelayRoutes(RwLock<HashMap<NodeId, Silence>>);
 
-impl Detours {
+impl RelayRoutes {
     /// The node through which another one is asked, if that is necessary.
     pub(super) fn through(&self, node: NodeId) -> Option<NodeId> {
         self.0.read().get(&node).and_then(|silence| silence.through)
@@ -171,7 +171,7 @@ mod tests {
 
     #[test]
     fn only_a_leader_that_was_silent_for_long_is_asked_through_another_node() {
-        let detours = Detours::default();
+        let detours = RelayRoutes::default();
         detours.is_heard(FAR, NEAR);
         assert_eq!(detours.through(FAR), None, "it answers");
         detours.suspect(FAR);

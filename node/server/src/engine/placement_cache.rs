@@ -12,7 +12,7 @@ use waggle_domain::state::tables::Row;
 use waggle_proto::log::{RowKind, decode_row, encode_row};
 
 /// See the module.
-pub(crate) struct Known {
+pub(crate) struct PlacementCache {
     now: ArcSwap<Placement>,
     version: watch::Sender<u64>,
     file: PathBuf,
@@ -20,7 +20,7 @@ pub(crate) struct Known {
     writing: Mutex<()>,
 }
 
-impl Known {
+impl PlacementCache {
     pub(crate) fn new(placement: Placement, file: PathBuf) -> Self {
         let (version, _) = watch::channel(placement.version);
         Self {

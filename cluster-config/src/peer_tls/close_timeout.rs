@@ -12,7 +12,7 @@ use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 /// A peer that works answers within one round trip.
 pub(super) const ANSWER_TIME_MAX: Duration = Duration::from_secs(3);
 
-pub(super) struct Farewell {
+pub(super) struct CloseTimeout {
     ending: CancellationToken,
     state: State,
 }
@@ -26,7 +26,7 @@ enum State {
     GivenUp,
 }
 
-impl Farewell {
+impl CloseTimeout {
     pub(super) fn new(ending: CancellationToken) -> Self {
         let state = State::Open(Box::pin(ending.clone().cancelled_owned()));
         Self { ending, state }
