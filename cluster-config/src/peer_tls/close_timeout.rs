@@ -10,47 +10,47 @@ use tokio::time::Sleep;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 /// A peer that works answers within one round trip.
-pub(super) const ANSWER_TIME_MAX: Duration = Duration::from_secs(3);
+pub(super) const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(super) struct CloseTimeout {
-    ending: CancellationToken,
+    shutdown: CancellationToken,
     state: State,
 }
 
 enum State {
     Open(Pin<Box<WaitForCancellationFutureOwned>>),
     /// The server ends, and nothing came from the peer since.
-    Said(Pin<Box<Sleep>>),
+    AwaitingPeer(Pin<Box<Sleep>>),
     /// Its calls may take what time the server gives them.
-    Answered,
-    GivenUp,
+    PeerResponded,
+    TimedOut,
 }
 
 impl CloseTimeout {
-    pub(super) fn new(ending: CancellationToken) -> Self {
-        let state = State::Open(Box::pin(ending.clone().cancelled_owned()));
-        Self { ending, state }
+    pub(super) fn new(shutdown: CancellationToken) -> Self {
+        let state = State::Open(Box::pin(shutdown.clone().cancelled_owned()));
+        Self { shutdown, state }
     }
 
     /// Bytes came from the peer.
-    pub(super) fn heard(&mut self) {
-        if self.ending.is_cancelled() {
-            self.state = State::Answered;
+    pub(super) fn on_bytes_received(&mut self) {
+        if self.shutdown.is_cancelled() {
+            self.state = State::PeerResponded;
         }
     }
 
     /// To be asked while nothing comes from the peer: ready once it is given up.
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<io::Error> {
-        if let State::Open(ending) = &mut self.state {
-            std::task::ready!(ending.as_mut().poll(cx));
-            self.state = State::Said(Box::pin(tokio::time::sleep(ANSWER_TIME_MAX)));
+        if let State::Open(shutdown) = &mut self.state {
+            std::task::ready!(shutdown.as_mut().poll(cx));
+            self.state = State::AwaitingPeer(Box::pin(tokio::time::sleep(CLOSE_TIMEOUT)));
         }
-        if let State::Said(patience) = &mut self.state {
-            std::task::ready!(patience.as_mut().poll(cx));
-            self.state = State::GivenUp;
+        if let State::AwaitingPeer(timer) = &mut self.state {
+            std::task::ready!(timer.as_mut().poll(cx));
+            self.state = State::TimedOut;
         }
         match self.state {
-            State::GivenUp => Poll::Ready(given_up()),
+            State::TimedOut => Poll::Ready(timeout_error()),
             _ => Poll::Pending,
         }
     }
@@ -58,13 +58,13 @@ impl CloseTimeout {
     /// An error once the peer is given up, so that nobody waits for room to write to it.
     pub(super) fn check(&self) -> io::Result<()> {
         match self.state {
-            State::GivenUp => Err(given_up()),
+            State::TimedOut => Err(timeout_error()),
             _ => Ok(()),
         }
     }
 }
 
-fn given_up() -> io::Error {
+fn timeout_error() -> io::Error {
     io::Error::new(
         io::ErrorKind::TimedOut,
         "the peer did not acknowledge the server's shutdown",

@@ -26,12 +26,12 @@ use crate::certificates::{self, PeerError, Role, Subject};
 use crate::limits::{HANDSHAKE_TIME_MAX, HANDSHAKES_MAX};
 
 /// After accept failed, such as for want of file descriptors.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// A peer whose certificate has ended tries again several times a second.
-const TELL_EVERY: Duration = Duration::from_secs(60);
+const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// Addresses of one minute; of more nothing is told.
-const TOLD_MAX: usize = 64;
+const LOGGED_PEERS_MAX: usize = 64;
 
 /// Who is at the other end of a connection, as its certificate proves. Every request of the connection has it in its
 /// extensions.
@@ -75,22 +75,22 @@ impl PeerTls {
     /// The connections of a listener after good handshakes, for tonic's `serve_with_incoming`. Dropping it closes the
     /// listener and ends unfinished handshakes; connections that were given out live on.
     ///
-    /// `ending` is when the server begins to end: a peer that says nothing after it is given up soon, with an error.
+    /// `shutdown` is when the server begins to end: a peer that says nothing after it is given up soon, with an error.
     pub fn incoming(
         &self,
         listener: TcpListener,
-        ending: CancellationToken,
+        shutdown: CancellationToken,
     ) -> impl Stream<Item = io::Result<PeerStream>> + Send + use<> {
-        let accept = Accept {
+        let acceptor = Acceptor {
             tls: self.clone(),
             listener,
-            ending,
-            told: Arc::default(),
+            shutdown,
+            logged: Arc::default(),
             handshakes: FuturesUnordered::new(),
         };
-        stream::unfold(accept, |mut accept| async move {
-            let stream = accept.next().await;
-            Some((Ok(stream), accept))
+        stream::unfold(acceptor, |mut acceptor| async move {
+            let stream = acceptor.next().await;
+            Some((Ok(stream), acceptor))
         })
     }
 }
@@ -100,47 +100,47 @@ impl PeerTls {
 struct LoggedPeers(Mutex<HashMap<IpAddr, Instant>>);
 
 impl LoggedPeers {
-    fn is_new(&self, address: IpAddr) -> bool {
-        let mut told = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        told.retain(|_, at| at.elapsed() < TELL_EVERY);
-        let is_new = told.len() < TOLD_MAX && !told.contains_key(&address);
+    fn should_log(&self, address: IpAddr) -> bool {
+        let mut logged = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        logged.retain(|_, at| at.elapsed() < REFUSAL_LOG_INTERVAL);
+        let is_new = logged.len() < LOGGED_PEERS_MAX && !logged.contains_key(&address);
         if is_new {
-            told.insert(address, Instant::now());
+            logged.insert(address, Instant::now());
         }
         is_new
     }
 }
 
-struct Accept {
+struct Acceptor {
     tls: PeerTls,
     listener: TcpListener,
-    ending: CancellationToken,
-    told: Arc<LoggedPeers>,
+    shutdown: CancellationToken,
+    logged: Arc<LoggedPeers>,
     handshakes: FuturesUnordered<BoxFuture<'static, Option<PeerStream>>>,
 }
 
-impl Accept {
+impl Acceptor {
     async fn next(&mut self) -> PeerStream {
         loop {
-            let has_room = self.handshakes.len() < HANDSHAKES_MAX;
+            let has_capacity = self.handshakes.len() < HANDSHAKES_MAX;
             tokio::select! {
                 Some(done) = self.handshakes.next(), if !self.handshakes.is_empty() => {
                     if let Some(stream) = done {
                         return stream;
                     }
                 }
-                accepted = self.listener.accept(), if has_room => match accepted {
+                accepted = self.listener.accept(), if has_capacity => match accepted {
                     Ok((stream, address)) => {
                         let config = Arc::clone(&self.tls.0.current.load().server);
-                        let (ending, told) = (self.ending.clone(), Arc::clone(&self.told));
+                        let (shutdown, logged) = (self.shutdown.clone(), Arc::clone(&self.logged));
                         self.handshakes.push(Box::pin(async move {
-                            let inner = handshake(config, stream, address, &told).await?;
-                            Some(PeerStream::new(inner, address, ending))
+                            let inner = handshake(config, stream, address, &logged).await?;
+                            Some(PeerStream::new(inner, address, shutdown))
                         }));
                     }
                     Err(error) => {
                         tracing::warn!(%error, "accept failed");
-                        tokio::time::sleep(ACCEPT_PAUSE).await;
+                        tokio::time::sleep(ACCEPT_BACKOFF).await;
                     }
                 },
             }
@@ -152,7 +152,7 @@ async fn handshake(
     config: Arc<ServerConfig>,
     stream: TcpStream,
     address: SocketAddr,
-    told: &LoggedPeers,
+    logged: &LoggedPeers,
 ) -> Option<TlsStream<TcpStream>> {
     // Answers are small and whole: waiting to fill a packet only costs time.
     drop(stream.set_nodelay(true));
@@ -161,7 +161,7 @@ async fn handshake(
         Ok(Err(error)) => {
             // A rustls error is about certificates or protocols; the rest are peers that went away, and port scans.
             if error.get_ref().is_some_and(|inner| inner.is::<rustls::Error>()) {
-                if told.is_new(address.ip()) {
+                if logged.should_log(address.ip()) {
                     tracing::warn!(%address, %error, "TLS handshake refused; further failures from this address are not logged for a minute");
                 }
             } else {
@@ -180,11 +180,11 @@ async fn handshake(
 pub struct PeerStream {
     inner: CoalescingWriter<TlsStream<TcpStream>>,
     peer: Peer,
-    farewell: CloseTimeout,
+    close_timeout: CloseTimeout,
 }
 
 impl PeerStream {
-    fn new(inner: TlsStream<TcpStream>, address: SocketAddr, ending: CancellationToken) -> Self {
+    fn new(inner: TlsStream<TcpStream>, address: SocketAddr, shutdown: CancellationToken) -> Self {
         let chain = inner.get_ref().1.peer_certificates().unwrap_or_default();
         let peer = Peer {
             subject: certificates::peer(chain, &[Role::Node, Role::Gateway]),
@@ -193,7 +193,7 @@ impl PeerStream {
         Self {
             inner: CoalescingWriter::new(inner),
             peer,
-            farewell: CloseTimeout::new(ending),
+            close_timeout: CloseTimeout::new(shutdown),
         }
     }
 
@@ -215,10 +215,10 @@ impl AsyncRead for PeerStream {
         let before = buf.filled().len();
         let read = Pin::new(&mut self.inner).poll_read(cx, buf);
         if read.is_pending() {
-            return self.farewell.poll(cx).map(Err);
+            return self.close_timeout.poll(cx).map(Err);
         }
         if buf.filled().len() > before {
-            self.farewell.heard();
+            self.close_timeout.on_bytes_received();
         }
         read
     }
@@ -226,17 +226,17 @@ impl AsyncRead for PeerStream {
 
 impl AsyncWrite for PeerStream {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        self.farewell.check()?;
+        self.close_timeout.check()?;
         Pin::new(&mut self.inner).poll_write(cx, buf)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.farewell.check()?;
+        self.close_timeout.check()?;
         Pin::new(&mut self.inner).poll_flush(cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.farewell.check()?;
+        self.close_timeout.check()?;
         Pin::new(&mut self.inner).poll_shutdown(cx)
     }
 }

@@ -266,7 +266,7 @@ async fn a_server_that_ends_waits_for_peers_that_answer_and_gives_up_those_that_
         theirs_gone.write_all(b"x").await.is_err(),
         "nobody waits to write to it"
     );
-    let waits = tokio::time::timeout(close_timeout::ANSWER_TIME_MAX, theirs.read_u8()).await;
+    let waits = tokio::time::timeout(close_timeout::CLOSE_TIMEOUT, theirs.read_u8()).await;
     assert!(waits.is_err(), "it answered, and may wait for its calls");
 }
 

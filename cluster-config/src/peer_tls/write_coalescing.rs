@@ -11,22 +11,22 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, BufWriter, ReadBuf};
 
 /// Room for the longest frame of HTTP/2 and what goes before it.
-const GATHERED_BYTES: usize = 32 * 1024;
+const BUFFER_BYTES: usize = 32 * 1024;
 /// What does not wait for more.
-const ENOUGH_BYTES: usize = 8 * 1024;
+const FLUSH_THRESHOLD_BYTES: usize = 8 * 1024;
 
 #[derive(Debug)]
 pub(super) struct CoalescingWriter<S> {
     inner: BufWriter<S>,
     /// The present flush has let the others go first.
-    has_waited: bool,
+    has_yielded: bool,
 }
 
 impl<S: AsyncWrite> CoalescingWriter<S> {
     pub(super) fn new(stream: S) -> Self {
         Self {
-            inner: BufWriter::with_capacity(GATHERED_BYTES, stream),
-            has_waited: false,
+            inner: BufWriter::with_capacity(BUFFER_BYTES, stream),
+            has_yielded: false,
         }
     }
 }
@@ -44,14 +44,14 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for CoalescingWriter<S> {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if !self.has_waited && (1..ENOUGH_BYTES).contains(&self.inner.buffer().len()) {
-            self.has_waited = true;
+        if !self.has_yielded && (1..FLUSH_THRESHOLD_BYTES).contains(&self.inner.buffer().len()) {
+            self.has_yielded = true;
             // A task that wakes itself goes to the end of the queue.
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }
         let flushed = ready!(Pin::new(&mut self.inner).poll_flush(cx));
-        self.has_waited = false;
+        self.has_yielded = false;
         Poll::Ready(flushed)
     }
 
@@ -69,9 +69,9 @@ mod tests {
 
     /// Notes the size of every write that reaches it.
     #[derive(Default)]
-    struct Writes(Vec<usize>);
+    struct WriteRecorder(Vec<usize>);
 
-    impl AsyncWrite for Writes {
+    impl AsyncWrite for WriteRecorder {
         fn poll_write(mut self: Pin<&mut Self>, _: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
             self.0.push(buf.len());
             Poll::Ready(Ok(buf.len()))
@@ -87,8 +87,8 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_written_before_a_flush_had_its_turn_goes_out_with_it() {
-        let mut stream = CoalescingWriter::new(Writes::default());
+    async fn writes_during_a_yielded_flush_are_coalesced() {
+        let mut stream = CoalescingWriter::new(WriteRecorder::default());
         stream.write_all(&[0; 9]).await.expect("write");
         assert!(
             stream.flush().now_or_never().is_none(),
@@ -107,8 +107,8 @@ mod tests {
         let mut stream = CoalescingWriter::new(ours);
         stream.write_all(b"last words").await.expect("write");
         stream.shutdown().await.expect("shut down");
-        let mut heard = String::new();
-        theirs.read_to_string(&mut heard).await.expect("read");
-        assert_eq!(heard, "last words");
+        let mut received = String::new();
+        theirs.read_to_string(&mut received).await.expect("read");
+        assert_eq!(received, "last words");
     }
 }

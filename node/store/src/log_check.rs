@@ -25,39 +25,39 @@ const RECORD_BYTES_MAX: usize = 256 << 20;
 
 /// Where the log cannot be read although more was written behind.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Damage {
+pub(crate) struct WalCorruption {
     pub(crate) file: PathBuf,
     /// The first byte that replay would not read.
     pub(crate) offset: u64,
 }
 
 /// Reads every log file of the database in `directory`. `raft_log` is the number of the family with the Raft log.
-pub(crate) fn find_damage(directory: &Path, raft_log: u32) -> io::Result<Option<Damage>> {
-    for (number, path) in logs(directory)? {
-        let mut check = Check::new(number, raft_log);
-        if let Some(offset) = check.file(File::open(&path)?)? {
-            return Ok(Some(Damage { file: path, offset }));
+pub(crate) fn find_corruption(directory: &Path, raft_log_family: u32) -> io::Result<Option<WalCorruption>> {
+    for (log_number, path) in wal_files(directory)? {
+        let mut scanner = WalScanner::new(log_number, raft_log_family);
+        if let Some(offset) = scanner.scan_file(File::open(&path)?)? {
+            return Ok(Some(WalCorruption { file: path, offset }));
         }
-        if check.has_tail {
-            tracing::warn!(file = %path.display(), offset = check.stop, "discarding the unreadable end of the write-ahead log; that is expected only after a crash");
+        if scanner.has_tail {
+            tracing::warn!(file = %path.display(), offset = scanner.replay_end, "discarding the unreadable end of the write-ahead log; that is expected only after a crash");
         }
     }
     Ok(None)
 }
 
 /// The log files, oldest first, with the numbers that their headers hold: the low 32 bits of their own.
-pub(crate) fn logs(directory: &Path) -> io::Result<Vec<(u32, PathBuf)>> {
-    let mut logs = Vec::new();
+pub(crate) fn wal_files(directory: &Path) -> io::Result<Vec<(u32, PathBuf)>> {
+    let mut files = Vec::new();
     for entry in std::fs::read_dir(directory)? {
         let path = entry?.path();
-        let number = path.file_stem().and_then(|stem| stem.to_str()?.parse::<u64>().ok());
-        if let Some(number) = number.filter(|_| path.extension().is_some_and(|extension| extension == "log")) {
-            logs.push((number, path));
+        let log_number = path.file_stem().and_then(|stem| stem.to_str()?.parse::<u64>().ok());
+        if let Some(log_number) = log_number.filter(|_| path.extension().is_some_and(|extension| extension == "log")) {
+            files.push((log_number, path));
         }
     }
-    logs.sort_unstable();
-    let short = |(number, path)| ((number & u64::from(u32::MAX)) as u32, path);
-    Ok(logs.into_iter().map(short).collect())
+    files.sort_unstable();
+    let truncate_number = |(log_number, path)| ((log_number & u64::from(u32::MAX)) as u32, path);
+    Ok(files.into_iter().map(truncate_number).collect())
 }
 
 /// A write batch in a log file.
@@ -70,33 +70,33 @@ pub(crate) struct Record {
 
 /// The batches of a log up to the first place that cannot be read, or belongs to an older use of the file.
 #[cfg(feature = "planted-bugs")]
-pub(crate) fn records(log: &[u8], number: u32) -> Vec<Record> {
-    let (mut found, mut open) = (Vec::new(), None::<Record>);
-    for (count, block) in log.chunks(BLOCK_BYTES).enumerate() {
+pub(crate) fn records(log: &[u8], log_number: u32) -> Vec<Record> {
+    let (mut found, mut pending) = (Vec::new(), None::<Record>);
+    for (block_index, block) in log.chunks(BLOCK_BYTES).enumerate() {
         let mut at = 0;
         while block.len() - at >= RECYCLABLE_HEADER_BYTES {
-            let Some(piece) = piece(block.get(at..).unwrap_or_default(), number) else {
+            let Some(fragment) = parse_fragment(block.get(at..).unwrap_or_default(), log_number) else {
                 return found;
             };
-            let start = (count * BLOCK_BYTES + at) as u64;
-            at += piece.bytes;
-            if matches!(piece.kind, PieceKind::Full | PieceKind::First) {
+            let start = (block_index * BLOCK_BYTES + at) as u64;
+            at += fragment.encoded_len;
+            if matches!(fragment.kind, FragmentKind::Full | FragmentKind::First) {
                 // A batch begins with its sequence number.
-                let sequence = piece
+                let sequence = fragment
                     .payload
                     .first_chunk::<8>()
                     .map_or(u64::MAX, |bytes| u64::from_le_bytes(*bytes));
-                open = Some(Record {
+                pending = Some(Record {
                     start,
                     end: start,
                     sequence,
                 });
             }
-            if matches!(piece.kind, PieceKind::Full | PieceKind::Last)
-                && let Some(record) = open.take()
+            if matches!(fragment.kind, FragmentKind::Full | FragmentKind::Last)
+                && let Some(record) = pending.take()
             {
                 found.push(Record {
-                    end: (count * BLOCK_BYTES + at) as u64,
+                    end: (block_index * BLOCK_BYTES + at) as u64,
                     ..record
                 });
             }
@@ -106,53 +106,53 @@ pub(crate) fn records(log: &[u8], number: u32) -> Vec<Record> {
 }
 
 /// One log file.
-struct Check {
-    number: u32,
-    raft_log: u32,
+struct WalScanner {
+    log_number: u32,
+    raft_log_family: u32,
     /// Where replay would stop.
-    stop: Option<u64>,
+    replay_end: Option<u64>,
     /// The record that is being put together behind the stop.
     record: Vec<u8>,
-    inside: bool,
-    log_entries_seen: bool,
-    proven: bool,
+    in_record: bool,
+    raft_batch_seen: bool,
+    is_corrupt: bool,
     /// Something of this use of the file is at or behind the stop.
     has_tail: bool,
 }
 
 /// A piece of a record with a right sum.
-struct Piece<'a> {
-    kind: PieceKind,
+struct Fragment<'a> {
+    kind: FragmentKind,
     payload: &'a [u8],
-    bytes: usize,
+    encoded_len: usize,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum PieceKind {
+enum FragmentKind {
     Full,
     First,
     Middle,
     Last,
     /// Of the format, and no data.
-    Other,
+    Metadata,
 }
 
-impl Check {
-    fn new(number: u32, raft_log: u32) -> Self {
+impl WalScanner {
+    fn new(log_number: u32, raft_log_family: u32) -> Self {
         Self {
-            number,
-            raft_log,
-            stop: None,
+            log_number,
+            raft_log_family,
+            replay_end: None,
             record: Vec::new(),
-            inside: false,
-            log_entries_seen: false,
-            proven: false,
+            in_record: false,
+            raft_batch_seen: false,
+            is_corrupt: false,
             has_tail: false,
         }
     }
 
     /// Where the damage is, if there is any.
-    fn file(&mut self, mut file: File) -> io::Result<Option<u64>> {
+    fn scan_file(&mut self, mut file: File) -> io::Result<Option<u64>> {
         let mut block = Vec::with_capacity(BLOCK_BYTES);
         let mut start = 0_u64;
         loop {
@@ -161,36 +161,36 @@ impl Check {
             if read == 0 {
                 return Ok(None);
             }
-            self.block(&block, start);
-            if self.proven {
-                return Ok(self.stop);
+            self.scan_block(&block, start);
+            if self.is_corrupt {
+                return Ok(self.replay_end);
             }
             start += read as u64;
         }
     }
 
-    fn block(&mut self, block: &[u8], start: u64) {
+    fn scan_block(&mut self, block: &[u8], start: u64) {
         let mut at = 0;
         // What is left of a block and too short for a header of ours is filled up and says nothing.
-        while self.stop.is_none() && block.len() - at >= RECYCLABLE_HEADER_BYTES {
-            match piece(block.get(at..).unwrap_or_default(), self.number) {
-                Some(piece) => at += piece.bytes,
+        while self.replay_end.is_none() && block.len() - at >= RECYCLABLE_HEADER_BYTES {
+            match parse_fragment(block.get(at..).unwrap_or_default(), self.log_number) {
+                Some(fragment) => at += fragment.encoded_len,
                 None => {
-                    self.stop = Some(start + at as u64);
-                    self.has_tail = block[at + HEADER_BYTES..].starts_with(&self.number.to_le_bytes());
+                    self.replay_end = Some(start + at as u64);
+                    self.has_tail = block[at + HEADER_BYTES..].starts_with(&self.log_number.to_le_bytes());
                 }
             }
         }
-        if self.stop.is_none() {
+        if self.replay_end.is_none() {
             return;
         }
         // Behind the stop lengths are not trusted: every position may be the next record.
-        while !self.proven && block.len().saturating_sub(at) >= RECYCLABLE_HEADER_BYTES {
+        while !self.is_corrupt && block.len().saturating_sub(at) >= RECYCLABLE_HEADER_BYTES {
             let rest = block.get(at..).unwrap_or_default();
-            match piece(rest, self.number).filter(|_| is_recyclable(rest)) {
-                Some(piece) => {
-                    at += piece.bytes;
-                    self.found(piece.kind, piece.payload);
+            match parse_fragment(rest, self.log_number).filter(|_| is_recyclable(rest)) {
+                Some(fragment) => {
+                    at += fragment.encoded_len;
+                    self.reassemble(fragment.kind, fragment.payload);
                 }
                 None => at += 1,
             }
@@ -198,28 +198,28 @@ impl Check {
     }
 
     /// A piece behind the stop.
-    fn found(&mut self, kind: PieceKind, payload: &[u8]) {
+    fn reassemble(&mut self, kind: FragmentKind, payload: &[u8]) {
         self.has_tail = true;
         match kind {
-            PieceKind::Full | PieceKind::First => {
+            FragmentKind::Full | FragmentKind::First => {
                 self.record.clear();
-                self.inside = true;
+                self.in_record = true;
             }
-            PieceKind::Middle | PieceKind::Last => {}
-            PieceKind::Other => return,
+            FragmentKind::Middle | FragmentKind::Last => {}
+            FragmentKind::Metadata => return,
         }
         if self.record.len() + payload.len() > RECORD_BYTES_MAX {
-            self.inside = false;
+            self.in_record = false;
         }
-        if !self.inside {
+        if !self.in_record {
             return;
         }
         self.record.extend_from_slice(payload);
-        if matches!(kind, PieceKind::Full | PieceKind::Last) {
-            self.inside = false;
-            if writes_family(&self.record, self.raft_log) {
-                self.proven = self.log_entries_seen;
-                self.log_entries_seen = true;
+        if matches!(kind, FragmentKind::Full | FragmentKind::Last) {
+            self.in_record = false;
+            if writes_family(&self.record, self.raft_log_family) {
+                self.is_corrupt = self.raft_batch_seen;
+                self.raft_batch_seen = true;
             }
         }
     }
@@ -230,40 +230,40 @@ fn is_recyclable(header: &[u8]) -> bool {
 }
 
 /// The piece at the front of `bytes`, if its sum is right and it belongs to this log.
-fn piece(bytes: &[u8], number: u32) -> Option<Piece<'_>> {
-    let (sum, rest) = bytes.split_first_chunk::<4>()?;
+fn parse_fragment(bytes: &[u8], log_number: u32) -> Option<Fragment<'_>> {
+    let (checksum, rest) = bytes.split_first_chunk::<4>()?;
     let (length, rest) = rest.split_first_chunk::<2>()?;
     let kind = *rest.first()?;
     let length = usize::from(u16::from_le_bytes(*length));
     let (kind, header) = match kind {
-        1 => (PieceKind::Full, HEADER_BYTES),
-        2 => (PieceKind::First, HEADER_BYTES),
-        3 => (PieceKind::Middle, HEADER_BYTES),
-        4 => (PieceKind::Last, HEADER_BYTES),
-        5 => (PieceKind::Full, RECYCLABLE_HEADER_BYTES),
-        6 => (PieceKind::First, RECYCLABLE_HEADER_BYTES),
-        7 => (PieceKind::Middle, RECYCLABLE_HEADER_BYTES),
-        8 => (PieceKind::Last, RECYCLABLE_HEADER_BYTES),
+        1 => (FragmentKind::Full, HEADER_BYTES),
+        2 => (FragmentKind::First, HEADER_BYTES),
+        3 => (FragmentKind::Middle, HEADER_BYTES),
+        4 => (FragmentKind::Last, HEADER_BYTES),
+        5 => (FragmentKind::Full, RECYCLABLE_HEADER_BYTES),
+        6 => (FragmentKind::First, RECYCLABLE_HEADER_BYTES),
+        7 => (FragmentKind::Middle, RECYCLABLE_HEADER_BYTES),
+        8 => (FragmentKind::Last, RECYCLABLE_HEADER_BYTES),
         // Compression, sizes of time stamps, the log before this one: 9, 10, 11, 130, 131.
-        9 | 10 | 130 => (PieceKind::Other, HEADER_BYTES),
-        11 | 131 => (PieceKind::Other, RECYCLABLE_HEADER_BYTES),
+        9 | 10 | 130 => (FragmentKind::Metadata, HEADER_BYTES),
+        11 | 131 => (FragmentKind::Metadata, RECYCLABLE_HEADER_BYTES),
         _ => return None,
     };
-    let summed = bytes.get(6..header.checked_add(length)?)?;
-    if header == RECYCLABLE_HEADER_BYTES && bytes.get(7..11)? != number.to_le_bytes() {
+    let checksummed = bytes.get(6..header.checked_add(length)?)?;
+    if header == RECYCLABLE_HEADER_BYTES && bytes.get(7..11)? != log_number.to_le_bytes() {
         return None;
     }
-    let right = masked(crc32c::crc32c(summed)) == u32::from_le_bytes(*sum);
-    right.then_some(Piece {
+    let checksum_matches = mask_crc(crc32c::crc32c(checksummed)) == u32::from_le_bytes(*checksum);
+    checksum_matches.then_some(Fragment {
         kind,
         payload: bytes.get(header..header + length)?,
-        bytes: header + length,
+        encoded_len: header + length,
     })
 }
 
 /// RocksDB stores sums of data that may hold sums itself, so it changes them.
-fn masked(sum: u32) -> u32 {
-    sum.rotate_right(15).wrapping_add(0xa282_ead8)
+fn mask_crc(checksum: u32) -> u32 {
+    checksum.rotate_right(15).wrapping_add(0xa282_ead8)
 }
 
 /// Whether a write batch puts something into a family.
@@ -282,14 +282,14 @@ fn writes_family(batch: &[u8], family: u32) -> bool {
             _ => return false,
         };
         if has_family {
-            match number(&mut rest) {
+            match read_varint32(&mut rest) {
                 Some(found) if found == family && *tag == 0x5 => return true,
                 Some(_) => {}
                 None => return false,
             }
         }
         for _ in 0..strings {
-            let skipped = number(&mut rest).and_then(|length| rest.get(length as usize..));
+            let skipped = read_varint32(&mut rest).and_then(|length| rest.get(length as usize..));
             let Some(after) = skipped else { return false };
             rest = after;
         }
@@ -298,7 +298,7 @@ fn writes_family(batch: &[u8], family: u32) -> bool {
 }
 
 /// A number in groups of seven bits, lowest first.
-fn number(bytes: &mut &[u8]) -> Option<u32> {
+fn read_varint32(bytes: &mut &[u8]) -> Option<u32> {
     let mut value = 0_u32;
     for shift in [0, 7, 14, 21, 28] {
         let (byte, rest) = bytes.split_first()?;
@@ -323,12 +323,12 @@ mod tests {
     fn record(family: u8) -> Vec<u8> {
         let mut batch = vec![0_u8; 12];
         batch.extend([0x5, family, 1, b'k', 1, b'v']);
-        let mut summed = vec![5_u8];
-        summed.extend(LOG_NUMBER.to_le_bytes());
-        summed.extend(&batch);
-        let mut record = masked(crc32c::crc32c(&summed)).to_le_bytes().to_vec();
+        let mut checksummed = vec![5_u8];
+        checksummed.extend(LOG_NUMBER.to_le_bytes());
+        checksummed.extend(&batch);
+        let mut record = mask_crc(crc32c::crc32c(&checksummed)).to_le_bytes().to_vec();
         record.extend(u16::try_from(batch.len()).unwrap().to_le_bytes());
-        record.extend(summed);
+        record.extend(checksummed);
         record
     }
 
@@ -339,9 +339,9 @@ mod tests {
         log.extend(families.iter().copied().flat_map(record));
         let directory = tempfile::tempdir().unwrap();
         std::fs::write(directory.path().join(format!("{LOG_NUMBER:06}.log")), log).unwrap();
-        find_damage(directory.path(), u32::from(RAFT))
+        find_corruption(directory.path(), u32::from(RAFT))
             .unwrap()
-            .map(|damage| damage.offset)
+            .map(|corruption| corruption.offset)
     }
 
     #[test]

@@ -17,7 +17,7 @@ use crate::identity::{self, Directory, Found, OpenError};
 use crate::key_kind::{Family, MetaKind};
 use crate::options::{Identity, StoreOptions};
 use crate::row_sums::RowSums;
-use crate::snapshot::{self, Snapshots};
+use crate::snapshot::{self, SnapshotLocks};
 use crate::tuning::{block_cache, database_options, family_options};
 use crate::{ballast, keys, log_check};
 
@@ -32,7 +32,7 @@ pub struct Database {
     identity: Identity,
     reserve_bytes: u64,
     free: FreeSpace,
-    pub(crate) snapshots: Snapshots,
+    pub(crate) snapshots: SnapshotLocks,
     halted: OnceLock<Fault>,
     unreadable: OnceLock<Fault>,
     damage: Damage,
@@ -97,7 +97,7 @@ impl Database {
             identity,
             reserve_bytes: options.reserve_bytes,
             free: FreeSpace::default(),
-            snapshots: Snapshots::default(),
+            snapshots: SnapshotLocks::default(),
             halted: OnceLock::new(),
             unreadable: OnceLock::new(),
         };
@@ -364,7 +364,7 @@ fn take_ballast(directory: &Directory, options: &StoreOptions) {
 }
 
 fn check_log(directory: &Directory, options: &StoreOptions) -> Result<(), OpenError> {
-    let damage = log_check::find_damage(&directory.database(), Family::RaftLog.number()).map_err(|source| {
+    let damage = log_check::find_corruption(&directory.database(), Family::RaftLog.number()).map_err(|source| {
         OpenError::FileSystem {
             path: directory.path().to_owned(),
             operation: "read the log",

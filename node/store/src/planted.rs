@@ -84,7 +84,7 @@ pub fn cut_power(directory: &Path, garbage: bool) -> io::Result<Option<Cut>> {
         Err(_) => return Err(io::Error::other("the mark of the last sync is not there yet")),
     };
     let mark = u64::from_le_bytes(mark);
-    let Some((number, path)) = log_check::logs(&directory.join("db"))?.pop() else {
+    let Some((number, path)) = log_check::wal_files(&directory.join("db"))?.pop() else {
         return Ok(None);
     };
     let written = records(&fs::read(&path)?, number);

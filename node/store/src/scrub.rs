@@ -161,7 +161,7 @@ impl Database {
         let mut barrier = WriteBatch::default();
         barrier.delete(BARRIER_KEY);
         self.write_unsynced(barrier, OPERATION)?;
-        let old = log_check::logs(&self.database_path()).map_err(file_fault)?;
+        let old = log_check::wal_files(&self.database_path()).map_err(file_fault)?;
         self.flush_families()?;
         let first_needed = self.property(properties::MIN_LOG_NUMBER_TO_KEEP.as_str())?;
         for (_, path) in old {

@@ -7,7 +7,7 @@
 //! ingesting table files instead would write them once less, and can replace this without a change of format.
 //!
 //! A replica that lags may write a snapshot of its own while one arrives from its leader: each has its own directory until
-//! it is complete, and only one at a time is published ([`Snapshots`]).
+//! it is complete, and only one at a time is published ([`SnapshotLocks`]).
 
 mod files;
 mod locks;
@@ -27,7 +27,7 @@ use crate::key_kind::{Family, MetaKind};
 use crate::keys;
 use crate::open::Database;
 use crate::paced_writer::PacedWriter;
-pub(crate) use locks::Snapshots;
+pub(crate) use locks::SnapshotLocks;
 
 use files::{
     MANIFEST, Manifest, copy_verified, damaged, file_fault, read_manifest, read_rows, write_manifest, write_rows,
@@ -53,10 +53,10 @@ pub(crate) fn build(
     into: Option<&Path>,
     taken: impl FnOnce(),
 ) -> Result<(Position, Arc<Path>), Fault> {
-    let turn = database.snapshots.turn(shard);
+    let shard_lock = database.snapshots.shard_lock(shard);
     // Not in the middle of an installation.
     let view = {
-        let _turn = turn.lock();
+        let _guard = shard_lock.lock();
         database.rocks().snapshot()
     };
     taken();
@@ -82,17 +82,17 @@ pub(crate) fn build(
     drop(view);
     // Whoever gets it may hold more than this node after a loss of power: so nothing that is in it may be lost here.
     database.sync("publish a snapshot")?;
-    let _turn = turn.lock();
+    let _guard = shard_lock.lock();
     if let Some((newer, path)) = newest(&home, shard)?.filter(|(there, _)| there.applied >= position.applied) {
         // One from the leader came in the meantime.
         remove(&unfinished)?;
-        return Ok((newer, database.snapshots.lend(path)));
+        return Ok((newer, database.snapshots.pin(path)));
     }
     // One with this name that cannot be read does not count.
     remove(&finished)?;
     publish(&unfinished, &finished)?;
     remove_others(database, &home, &[&finished], Duration::ZERO)?;
-    Ok((position, database.snapshots.lend(finished)))
+    Ok((position, database.snapshots.pin(finished)))
 }
 
 /// A snapshot is as large as the rows or the one before it, roughly, and must not take what the log and the rows need.
@@ -116,17 +116,17 @@ fn check_room(database: &Database, shard: ShardId, home: &Path) -> Result<(), Fa
 
 /// The newest complete snapshot.
 pub(crate) fn current(database: &Database, shard: ShardId) -> Result<Option<(Position, Arc<Path>)>, Fault> {
-    let turn = database.snapshots.turn(shard);
-    let _turn = turn.lock();
+    let shard_lock = database.snapshots.shard_lock(shard);
+    let _guard = shard_lock.lock();
     let newest = newest(&directory(database, shard), shard)?;
-    Ok(newest.map(|(position, path)| (position, database.snapshots.lend(path))))
+    Ok(newest.map(|(position, path)| (position, database.snapshots.pin(path))))
 }
 
 /// Removes the snapshots of a shard that nobody has read for so long. One that cannot be removed takes room and harms nothing.
 pub(crate) fn remove_unread(database: &Database, shard: ShardId, idle: Duration) {
-    let turn = database.snapshots.turn(shard);
+    let shard_lock = database.snapshots.shard_lock(shard);
     // An installation takes minutes, and there will be another time.
-    let Some(_turn) = turn.try_lock() else {
+    let Some(_guard) = shard_lock.try_lock() else {
         return;
     };
     let home = directory(database, shard);
@@ -190,8 +190,8 @@ pub(crate) fn check(from: &Path, shard: ShardId) -> Result<(), Fault> {
 
 /// Replaces the rows of a shard. Returns only after everything is on the disk.
 pub(crate) fn install(database: &Database, shard: ShardId, from: &Path) -> Result<(Position, PathBuf), Fault> {
-    let turn = database.snapshots.turn(shard);
-    let _turn = turn.lock();
+    let shard_lock = database.snapshots.shard_lock(shard);
+    let _guard = shard_lock.lock();
     let (manifest, position) = read_manifest(from, shard)?;
     let home = directory(database, shard);
     let finished = home.join(name(&position));
@@ -359,7 +359,7 @@ fn publish(unfinished: &Path, finished: &Path) -> Result<(), Fault> {
 fn remove_others(database: &Database, home: &Path, keep: &[&Path], idle: Duration) -> Result<(), Fault> {
     entries(home)?
         .iter()
-        .filter(|path| !keep.contains(&path.as_path()) && !database.snapshots.is_lent(path, idle))
+        .filter(|path| !keep.contains(&path.as_path()) && !database.snapshots.is_pinned(path, idle))
         .try_for_each(|path| remove(path))
 }
 

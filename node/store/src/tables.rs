@@ -33,10 +33,10 @@ impl Database {
     }
 
     fn view_of(&self, shard: ShardId, resident_only: bool) -> ShardView<'_> {
-        let quiet = self.snapshots.quiet();
+        let sequence = self.snapshots.read_begin();
         let snapshot = self.rocks().snapshot();
         let fault = OnceLock::new();
-        if !self.snapshots.is_still(quiet)
+        if !self.snapshots.read_validate(sequence)
             && let Err(why) = snapshot::is_whole(self, shard, &snapshot)
         {
             let _ = fault.set(why);
