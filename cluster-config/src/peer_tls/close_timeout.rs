@@ -1,5 +1,8 @@
-//! The end of a connection whose server ends. HTTP/2 waits for a last answer of the peer, and one that is cut off or
-//! stopped never gives it: it would keep the whole process from ending.
+//! Limits how long a graceful shutdown waits for an unresponsive peer.
+//!
+//! An HTTP/2 server that shuts down sends GOAWAY and a PING, and waits for the acknowledgement. A partitioned or paused peer
+//! never sends it, which would keep the process from exiting. A connection therefore fails if it receives nothing within
+//! [`CLOSE_TIMEOUT`] of the start of the shutdown. Any received byte cancels the timeout permanently.
 
 use std::io;
 use std::pin::Pin;
@@ -9,7 +12,7 @@ use std::time::Duration;
 use tokio::time::Sleep;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
-/// A peer that works answers within one round trip.
+/// A healthy peer responds within one round trip, which is far shorter.
 pub(super) const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(super) struct CloseTimeout {
@@ -18,10 +21,11 @@ pub(super) struct CloseTimeout {
 }
 
 enum State {
+    /// No shutdown has been observed. The future completes when one begins.
     Open(Pin<Box<WaitForCancellationFutureOwned>>),
-    /// The server ends, and nothing came from the peer since.
+    /// The server is shutting down, and has received nothing from the peer since the shutdown began.
     AwaitingPeer(Pin<Box<Sleep>>),
-    /// Its calls may take what time the server gives them.
+    /// The peer responded during the shutdown. Only the server's own deadlines limit its remaining calls.
     PeerResponded,
     TimedOut,
 }
@@ -32,14 +36,14 @@ impl CloseTimeout {
         Self { shutdown, state }
     }
 
-    /// Bytes came from the peer.
+    /// Cancels the timeout if the shutdown has begun. Bytes received earlier do not show that the peer is still reachable.
     pub(super) fn on_bytes_received(&mut self) {
         if self.shutdown.is_cancelled() {
             self.state = State::PeerResponded;
         }
     }
 
-    /// To be asked while nothing comes from the peer: ready once it is given up.
+    /// Drives the timer, and returns the error once it has expired. The caller must poll this whenever a read is pending.
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<io::Error> {
         if let State::Open(shutdown) = &mut self.state {
             std::task::ready!(shutdown.as_mut().poll(cx));
@@ -55,7 +59,7 @@ impl CloseTimeout {
         }
     }
 
-    /// An error once the peer is given up, so that nobody waits for room to write to it.
+    /// Fails once the timeout has expired, so that no write waits for buffer space that the peer will never free.
     pub(super) fn check(&self) -> io::Result<()> {
         match self.state {
             State::TimedOut => Err(timeout_error()),

@@ -1,4 +1,8 @@
-//! Accepting peers: handshakes run side by side, and who a peer is goes with each of its calls.
+//! The server side of mutual TLS: accepts connections from peers and attaches the peer's identity to each request.
+//!
+//! Handshakes run concurrently, bounded in number and duration, so that one slow peer does not block the accept loop. The server
+//! gets a connection only after its handshake has succeeded. The handshake authenticates the peer but does not authorise it:
+//! [`Peer::admit`] checks its role for each call.
 
 use std::collections::HashMap;
 use std::io;
@@ -25,16 +29,16 @@ use super::write_coalescing::CoalescingWriter;
 use crate::certificates::{self, PeerError, Role, Subject};
 use crate::limits::{HANDSHAKE_TIME_MAX, HANDSHAKES_MAX};
 
-/// After accept failed, such as for want of file descriptors.
+/// The delay after a failed accept, for example when the process has run out of file descriptors.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
-/// A peer whose certificate has ended tries again several times a second.
+/// Refused handshakes are logged once per address in this interval: a peer with an expired certificate retries several times a second.
 const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(60);
-/// Addresses of one minute; of more nothing is told.
+/// The maximum number of addresses logged per interval. Refusals from further addresses are not logged.
 const LOGGED_PEERS_MAX: usize = 64;
 
-/// Who is at the other end of a connection, as its certificate proves. Every request of the connection has it in its
-/// extensions.
+/// The identity of a connection's remote end, taken from its certificate. It is in the extensions of every request on the
+/// connection.
 #[derive(Clone, Debug)]
 pub struct Peer {
     subject: Result<Subject, PeerError>,
@@ -42,7 +46,8 @@ pub struct Peer {
 }
 
 impl Peer {
-    /// Its subject, if that has one of the roles. The handshake has proven the authority, not the role.
+    /// Returns the peer's subject if its role is in `allowed`. The handshake verifies only that a trusted CA issued the
+    /// certificate, and does not check the role.
     pub fn admit(&self, allowed: &[Role]) -> Result<Subject, PeerError> {
         match self.subject.clone()? {
             subject if allowed.contains(&subject.role) => Ok(subject),
@@ -51,7 +56,8 @@ impl Peer {
     }
 }
 
-/// For tonic's interceptors: lets calls of these roles through, with the caller's [`Subject`] in the extensions.
+/// Returns a tonic interceptor that admits only callers with a role in `allowed`, and adds the caller's [`Subject`] to the
+/// request's extensions.
 pub fn only(allowed: &'static [Role]) -> impl Fn(Request<()>) -> Result<Request<()>, Status> + Clone + Send + Sync {
     move |mut request| {
         let admitted = match request.extensions().get::<Peer>() {
@@ -72,10 +78,11 @@ pub fn only(allowed: &'static [Role]) -> impl Fn(Request<()>) -> Result<Request<
 }
 
 impl PeerTls {
-    /// The connections of a listener after good handshakes, for tonic's `serve_with_incoming`. Dropping it closes the
-    /// listener and ends unfinished handshakes; connections that were given out live on.
+    /// Returns the connections of `listener` that complete the TLS handshake, for tonic's `serve_with_incoming`. Dropping the
+    /// stream closes the listener and aborts pending handshakes. Connections that it has already yielded stay open.
     ///
-    /// `shutdown` is when the server begins to end: a peer that says nothing after it is given up soon, with an error.
+    /// The caller cancels `shutdown` when the server begins a graceful shutdown. A connection whose peer sends nothing in the
+    /// next few seconds then fails with a timeout error.
     pub fn incoming(
         &self,
         listener: TcpListener,
@@ -95,7 +102,7 @@ impl PeerTls {
     }
 }
 
-/// Whose refused handshakes were logged lately.
+/// Rate-limits the warning about refused handshakes, by remembering when each address was last logged.
 #[derive(Default)]
 struct LoggedPeers(Mutex<HashMap<IpAddr, Instant>>);
 
@@ -154,12 +161,12 @@ async fn handshake(
     address: SocketAddr,
     logged: &LoggedPeers,
 ) -> Option<TlsStream<TcpStream>> {
-    // Answers are small and whole: waiting to fill a packet only costs time.
+    // Disable Nagle's algorithm: responses are small and written complete, so waiting to fill a packet only adds latency.
     drop(stream.set_nodelay(true));
     match tokio::time::timeout(HANDSHAKE_TIME_MAX, TlsAcceptor::from(config).accept(stream)).await {
         Ok(Ok(inner)) => Some(inner),
         Ok(Err(error)) => {
-            // A rustls error is about certificates or protocols; the rest are peers that went away, and port scans.
+            // A rustls error is a certificate or protocol problem and deserves a warning. Other errors are disconnects and port scans.
             if error.get_ref().is_some_and(|inner| inner.is::<rustls::Error>()) {
                 if logged.should_log(address.ip()) {
                     tracing::warn!(%address, %error, "TLS handshake refused; further failures from this address are not logged for a minute");
@@ -176,7 +183,7 @@ async fn handshake(
     }
 }
 
-/// One connection of a peer.
+/// An accepted TLS connection from a peer, with write coalescing and a close timeout.
 pub struct PeerStream {
     inner: CoalescingWriter<TlsStream<TcpStream>>,
     peer: Peer,

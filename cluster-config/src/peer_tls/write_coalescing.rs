@@ -1,8 +1,9 @@
-//! Writes of a connection that go out together.
+//! Write coalescing for peer connections: frames that become ready together share a TLS record and a system call.
 //!
-//! HTTP/2 flushes after each answer that becomes ready, and the scheduler runs the task of a connection right after the one
-//! that woke it. So a hundred answers of one moment were a hundred TLS records and as many system calls, on both sides. Here
-//! a flush lets everything run first that is ready to run: it costs a lone call a microsecond or two.
+//! HTTP/2 flushes after each response, and Tokio runs the connection's task directly after the task that woke it. Without
+//! coalescing, a burst of a hundred responses would cost a hundred TLS records and as many system calls, on both sides. A flush
+//! of a small buffer therefore yields once, so that the other ready tasks can add their frames. It never waits for a timer or
+//! for more data, and adds only a microsecond or two to a lone call.
 
 use std::io;
 use std::pin::Pin;
@@ -10,15 +11,15 @@ use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, AsyncWrite, BufWriter, ReadBuf};
 
-/// Room for the longest frame of HTTP/2 and what goes before it.
+/// Fits an HTTP/2 frame of the default maximum size (16 KiB) and the bytes buffered before it.
 const BUFFER_BYTES: usize = 32 * 1024;
-/// What does not wait for more.
+/// A flush with at least this many bytes buffered does not yield.
 const FLUSH_THRESHOLD_BYTES: usize = 8 * 1024;
 
 #[derive(Debug)]
 pub(super) struct CoalescingWriter<S> {
     inner: BufWriter<S>,
-    /// The present flush has let the others go first.
+    /// Whether the flush in progress has already yielded to the scheduler.
     has_yielded: bool,
 }
 
@@ -37,7 +38,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for CoalescingWriter<S> {
     }
 }
 
-/// Not vectored, on purpose: h2 then puts frames up to a kilobyte side by side instead of flushing after each.
+/// Deliberately not vectored: h2 then copies frames of up to 1 KiB into one buffer instead of flushing after each.
 impl<S: AsyncWrite + Unpin> AsyncWrite for CoalescingWriter<S> {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.inner).poll_write(cx, buf)
@@ -46,7 +47,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for CoalescingWriter<S> {
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         if !self.has_yielded && (1..FLUSH_THRESHOLD_BYTES).contains(&self.inner.buffer().len()) {
             self.has_yielded = true;
-            // A task that wakes itself goes to the end of the queue.
+            // Yield: Tokio puts a task that wakes itself at the back of the run queue.
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }
@@ -67,7 +68,7 @@ mod tests {
 
     use super::*;
 
-    /// Notes the size of every write that reaches it.
+    /// Records the size of every write that reaches it.
     #[derive(Default)]
     struct WriteRecorder(Vec<usize>);
 

@@ -1,37 +1,39 @@
-//! Looks for damage inside RocksDB's write-ahead log before it is replayed.
+//! Scans RocksDB's write-ahead log (WAL) before recovery, to distinguish a torn tail from corruption in the middle of a file.
 //!
-//! Replay (`PointInTime`) ends at the first record that cannot be read. At the torn end of a log that is right: what
-//! stands there was never acknowledged. In the middle it would drop acknowledged writes without a word, so the files are
-//! read once more, and a start is refused when behind the stop there is proof that the stop was on the disk before.
+//! Point-in-time recovery replays the WAL up to the first unreadable record. That is correct for a torn tail, whose writes were
+//! never acknowledged, but after corruption it would silently drop acknowledged writes. This module therefore reports corruption,
+//! and the node refuses to start, if later records prove that the unreadable record had been synced.
 //!
-//! The proof is two records with Raft log entries: the one thread that writes them syncs the first before it writes the
-//! second. Other records prove nothing, because apply also writes while a sync is in progress, and after a power loss
-//! any subset of the unsynced pages may be on the disk.
+//! The proof is two later records that both contain Raft log entries. A single thread writes such records, and it syncs the
+//! first, and with it all earlier bytes, before it writes the second. Other records prove nothing: the state machine also writes
+//! while a sync is in progress, and after a power loss any subset of the unsynced pages may be on disk.
 //!
-//! Format: blocks of 32 KiB; a record never crosses a block, long ones are split. Header: masked CRC-32C (4), length (2),
-//! type (1) and, because files are used again, the low bytes of the log's number (4).
-//! Source: `db/log_format.h` and `db/write_batch.cc` of RocksDB.
+//! A WAL file consists of 32 KiB blocks. Each record holds a write batch and is stored as one or more fragments, none of which
+//! crosses a block boundary. A fragment's header has a masked CRC-32C (4 bytes), the payload length (2) and a type (1). The
+//! recyclable header adds the low bytes of the log number (4), which distinguish current fragments from stale ones in a
+//! recycled file. RocksDB defines the formats in `db/log_format.h` and `db/write_batch.cc`.
 
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 const BLOCK_BYTES: usize = 32 << 10;
-/// Header without the log's number.
+/// The size of the legacy header, which has no log number.
 const HEADER_BYTES: usize = 7;
 const RECYCLABLE_HEADER_BYTES: usize = 11;
-/// Longest record that is put together again; a batch of ours is far smaller.
+/// The longest record that the scanner reassembles. The store's write batches are far smaller.
 const RECORD_BYTES_MAX: usize = 256 << 20;
 
-/// Where the log cannot be read although more was written behind.
+/// An unreadable WAL record that is known to have been synced.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct WalCorruption {
     pub(crate) file: PathBuf,
-    /// The first byte that replay would not read.
+    /// The offset of the first byte that recovery would not replay.
     pub(crate) offset: u64,
 }
 
-/// Reads every log file of the database in `directory`. `raft_log` is the number of the family with the Raft log.
+/// Scans the WAL files in `directory` and returns the first corruption. A torn tail only logs a warning.
+/// `raft_log_family` is the ID of the column family that stores the Raft log.
 pub(crate) fn find_corruption(directory: &Path, raft_log_family: u32) -> io::Result<Option<WalCorruption>> {
     for (log_number, path) in wal_files(directory)? {
         let mut scanner = WalScanner::new(log_number, raft_log_family);
@@ -45,7 +47,7 @@ pub(crate) fn find_corruption(directory: &Path, raft_log_family: u32) -> io::Res
     Ok(None)
 }
 
-/// The log files, oldest first, with the numbers that their headers hold: the low 32 bits of their own.
+/// Lists the WAL files, oldest first. Each log number is truncated to its low 32 bits, as in the fragment headers.
 pub(crate) fn wal_files(directory: &Path) -> io::Result<Vec<(u32, PathBuf)>> {
     let mut files = Vec::new();
     for entry in std::fs::read_dir(directory)? {
@@ -60,7 +62,7 @@ pub(crate) fn wal_files(directory: &Path) -> io::Result<Vec<(u32, PathBuf)>> {
     Ok(files.into_iter().map(truncate_number).collect())
 }
 
-/// A write batch in a log file.
+/// The byte range and sequence number of a write batch in a WAL file.
 #[cfg(feature = "planted-bugs")]
 pub(crate) struct Record {
     pub(crate) start: u64,
@@ -68,7 +70,7 @@ pub(crate) struct Record {
     pub(crate) sequence: u64,
 }
 
-/// The batches of a log up to the first place that cannot be read, or belongs to an older use of the file.
+/// Lists the write batches of a WAL file, up to the first fragment that is unreadable or left from before the file was recycled.
 #[cfg(feature = "planted-bugs")]
 pub(crate) fn records(log: &[u8], log_number: u32) -> Vec<Record> {
     let (mut found, mut pending) = (Vec::new(), None::<Record>);
@@ -105,25 +107,28 @@ pub(crate) fn records(log: &[u8], log_number: u32) -> Vec<Record> {
     found
 }
 
-/// One log file.
+/// The state of the scan of one WAL file.
 struct WalScanner {
     log_number: u32,
     raft_log_family: u32,
-    /// Where replay would stop.
+    /// The offset of the first unreadable fragment, where recovery would stop.
     replay_end: Option<u64>,
-    /// The record that is being put together behind the stop.
+    /// The record that is being reassembled from fragments after `replay_end`.
     record: Vec<u8>,
+    /// Whether `record` has its first fragment and still lacks its last.
     in_record: bool,
+    /// Whether a record with Raft log entries was found after `replay_end`.
     raft_batch_seen: bool,
     is_corrupt: bool,
-    /// Something of this use of the file is at or behind the stop.
+    /// Whether there is data at or after `replay_end` that is neither preallocated space nor left from before the file was recycled.
     has_tail: bool,
 }
 
-/// A piece of a record with a right sum.
+/// A physical WAL record with a valid checksum: all or part of one logical record.
 struct Fragment<'a> {
     kind: FragmentKind,
     payload: &'a [u8],
+    /// The length of the header and the payload together.
     encoded_len: usize,
 }
 
@@ -133,7 +138,7 @@ enum FragmentKind {
     First,
     Middle,
     Last,
-    /// Of the format, and no data.
+    /// Describes the WAL itself, and is not part of a write batch.
     Metadata,
 }
 
@@ -151,7 +156,7 @@ impl WalScanner {
         }
     }
 
-    /// Where the damage is, if there is any.
+    /// Returns the offset of the corruption, or `None` if the file is intact or only has a torn tail.
     fn scan_file(&mut self, mut file: File) -> io::Result<Option<u64>> {
         let mut block = Vec::with_capacity(BLOCK_BYTES);
         let mut start = 0_u64;
@@ -171,7 +176,7 @@ impl WalScanner {
 
     fn scan_block(&mut self, block: &[u8], start: u64) {
         let mut at = 0;
-        // What is left of a block and too short for a header of ours is filled up and says nothing.
+        // Follow the fragments as recovery would. A remainder that is too short for a recyclable header is padding.
         while self.replay_end.is_none() && block.len() - at >= RECYCLABLE_HEADER_BYTES {
             match parse_fragment(block.get(at..).unwrap_or_default(), self.log_number) {
                 Some(fragment) => at += fragment.encoded_len,
@@ -184,7 +189,7 @@ impl WalScanner {
         if self.replay_end.is_none() {
             return;
         }
-        // Behind the stop lengths are not trusted: every position may be the next record.
+        // After an unreadable fragment the boundaries are unknown, so try to parse a fragment at every offset.
         while !self.is_corrupt && block.len().saturating_sub(at) >= RECYCLABLE_HEADER_BYTES {
             let rest = block.get(at..).unwrap_or_default();
             match parse_fragment(rest, self.log_number).filter(|_| is_recyclable(rest)) {
@@ -197,7 +202,7 @@ impl WalScanner {
         }
     }
 
-    /// A piece behind the stop.
+    /// Adds a fragment found after `replay_end` to the current record. The second record with Raft log entries proves corruption.
     fn reassemble(&mut self, kind: FragmentKind, payload: &[u8]) {
         self.has_tail = true;
         match kind {
@@ -229,7 +234,7 @@ fn is_recyclable(header: &[u8]) -> bool {
     header.get(6).is_some_and(|kind| matches!(kind, 5..=8 | 11 | 131))
 }
 
-/// The piece at the front of `bytes`, if its sum is right and it belongs to this log.
+/// Parses the fragment at the start of `bytes`. Returns `None` if it is malformed, fails its checksum or has another log number.
 fn parse_fragment(bytes: &[u8], log_number: u32) -> Option<Fragment<'_>> {
     let (checksum, rest) = bytes.split_first_chunk::<4>()?;
     let (length, rest) = rest.split_first_chunk::<2>()?;
@@ -244,7 +249,7 @@ fn parse_fragment(bytes: &[u8], log_number: u32) -> Option<Fragment<'_>> {
         6 => (FragmentKind::First, RECYCLABLE_HEADER_BYTES),
         7 => (FragmentKind::Middle, RECYCLABLE_HEADER_BYTES),
         8 => (FragmentKind::Last, RECYCLABLE_HEADER_BYTES),
-        // Compression, sizes of time stamps, the log before this one: 9, 10, 11, 130, 131.
+        // The compression type (9), timestamp sizes (10, 11) and information about the preceding WAL file (130, 131).
         9 | 10 | 130 => (FragmentKind::Metadata, HEADER_BYTES),
         11 | 131 => (FragmentKind::Metadata, RECYCLABLE_HEADER_BYTES),
         _ => return None,
@@ -261,24 +266,25 @@ fn parse_fragment(bytes: &[u8], log_number: u32) -> Option<Fragment<'_>> {
     })
 }
 
-/// RocksDB stores sums of data that may hold sums itself, so it changes them.
+/// Applies RocksDB's CRC mask. Stored CRCs are masked because a CRC is weak over data that itself contains CRCs.
 fn mask_crc(checksum: u32) -> u32 {
     checksum.rotate_right(15).wrapping_add(0xa282_ead8)
 }
 
-/// Whether a write batch puts something into a family.
+/// Whether a serialised write batch contains a put into the column family with the ID `family`.
 fn writes_family(batch: &[u8], family: u32) -> bool {
-    // Sequence number (8) and count (4).
+    // Skip the batch header: the sequence number (8 bytes) and the operation count (4).
     let mut rest = batch.get(12..).unwrap_or_default();
     while let Some((tag, after)) = rest.split_first() {
         rest = after;
+        // The tag (RocksDB's `ValueType`) determines whether a column family ID follows, and how many length-prefixed strings.
         let (has_family, strings) = match tag {
             0x0 | 0x7 | 0x3 => (false, 1),
             0x1 | 0x2 | 0xf => (false, 2),
             0x4 | 0x8 => (true, 1),
             0x5 | 0x6 | 0xe => (true, 2),
             0xd => (false, 0),
-            // A kind that we never write: nothing can be said about what follows.
+            // The store never writes other operations. Their length is unknown, so the rest of the batch cannot be parsed.
             _ => return false,
         };
         if has_family {
@@ -297,7 +303,7 @@ fn writes_family(batch: &[u8], family: u32) -> bool {
     false
 }
 
-/// A number in groups of seven bits, lowest first.
+/// Decodes a varint (unsigned LEB128) of at most five bytes, and advances `bytes` past it.
 fn read_varint32(bytes: &mut &[u8]) -> Option<u32> {
     let mut value = 0_u32;
     for shift in [0, 7, 14, 21, 28] {
@@ -332,7 +338,7 @@ mod tests {
         record
     }
 
-    /// Checks a log of one record, zeros to the end of the page, and then a record for each of `families`.
+    /// Scans a WAL of one record, zeros to the end of the page, and then a record for each of `families`.
     fn corrupt_offset(families: &[u8]) -> Option<u64> {
         let mut log = record(RAFT);
         log.resize(4096, 0);

@@ -1,21 +1,23 @@
-//! Large files beside a log that must be synced at once.
+//! Writes large files with incremental syncs, like RocksDB's `bytes_per_sync`.
+//!
+//! Syncing a large file once, at the end, would delay the syncs of the write-ahead log on the same disk, and so every client
+//! write, until the whole file is flushed. Here fewer than [`BYTES_PER_SYNC`] bytes are unsynced after each successful write.
 
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
 
-/// Bytes that may wait for the disk.
+/// The number of unsynced bytes that triggers a sync.
 const BYTES_PER_SYNC: usize = 1 << 20;
 
-/// A file that goes to the disk while it is written. One that went there in one piece at the end would keep the log's syncs,
-/// and with them every writer, waiting for as long as that takes.
+/// A file that is synced periodically while it is written. It is durable only after [`Self::finish`].
 pub(crate) struct PacedWriter {
     file: File,
     unsynced_bytes: usize,
 }
 
 impl PacedWriter {
-    /// A new file, or an empty one instead of what was there.
+    /// Creates the file, or truncates an existing one.
     pub(crate) fn create(path: &Path) -> io::Result<Self> {
         let file = File::create(path)?;
         Ok(Self {
@@ -24,7 +26,7 @@ impl PacedWriter {
         })
     }
 
-    /// Ends when all of it and its length are on the disk.
+    /// Blocks until the data and the metadata of the file, including its length, are on disk.
     pub(crate) fn finish(self) -> io::Result<()> {
         self.file.sync_all()
     }

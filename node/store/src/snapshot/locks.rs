@@ -1,4 +1,8 @@
-//! Who may touch the rows and the snapshot files of a shard: builder, installer, senders and readers meet here.
+//! Synchronises snapshot builds, installs and transfers with each other and with reads of a shard's rows.
+//!
+//! An install replaces the rows in many write batches, and no snapshot build or read may use that intermediate state. A build
+//! excludes installs with a per-shard mutex. A read takes no lock: it detects a concurrent install with a node-wide seqlock.
+//! Reference-counted pins keep a snapshot directory from being cleaned up while it is in use.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -9,26 +13,28 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use waggle_domain::cluster::meta::ShardId;
 
-/// How long it is remembered that somebody read a directory.
+/// How long an unused pin is remembered, from the last time its directory was pinned.
 const PIN_RETENTION: Duration = Duration::from_secs(3_600);
 
-/// What the snapshots of a node share.
+/// The snapshot locks, pins and seqlock of all shards of a node.
 #[derive(Default)]
 pub(crate) struct SnapshotLocks {
     shard_locks: Mutex<BTreeMap<ShardId, Arc<Mutex<()>>>>,
-    /// Directories that somebody reads, most of all to send them to a follower, and when he began.
+    /// The pinned directories, each with the time it was last pinned. Most are pinned for a transfer to a follower.
     pins: Mutex<BTreeMap<PathBuf, (Weak<Path>, Instant)>>,
+    /// With `installs_completed`, the seqlock. The two differ while an install is in progress, and after one has failed.
     installs_begun: AtomicU64,
     installs_completed: AtomicU64,
 }
 
 impl SnapshotLocks {
-    /// Held while rows are replaced and while a snapshot is published: a view taken in between would show half of them.
+    /// The mutex that is held while an install replaces the shard's rows, and while a snapshot is published, looked up or removed.
+    /// A build takes its RocksDB view under it, because a view taken during an install would contain only some of the rows.
     pub(super) fn shard_lock(&self, shard: ShardId) -> Arc<Mutex<()>> {
         Arc::clone(self.shard_locks.lock().entry(shard).or_default())
     }
 
-    /// The directory for somebody who reads it: it stays while he holds what he got.
+    /// Protects `directory` from cleanup until the caller drops the returned path and all its clones.
     pub(crate) fn pin(&self, directory: PathBuf) -> Arc<Path> {
         let mut pins = self.pins.lock();
         pins.retain(|_, (pin, pinned_at)| pin.strong_count() > 0 || pinned_at.elapsed() < PIN_RETENTION);
@@ -38,7 +44,8 @@ impl SnapshotLocks {
         shared
     }
 
-    /// Whether somebody reads a directory, or began to within this time: a transfer that broke off goes on with the same files.
+    /// Whether `directory` is in use, or was last pinned less than `within` ago. That grace period lets an interrupted transfer
+    /// resume with the same files.
     pub(super) fn is_pinned(&self, directory: &Path, within: Duration) -> bool {
         let pins = self.pins.lock();
         pins.get(directory)
@@ -49,18 +56,19 @@ impl SnapshotLocks {
         self.installs_begun.fetch_add(1, Ordering::SeqCst);
     }
 
-    /// Only after all rows are there: an installation that failed stays begun.
+    /// Must be called only after all rows are written. A failed install does not call it, so [`Self::read_validate`] returns false
+    /// until the database is reopened.
     pub(super) fn end_install(&self) {
         self.installs_completed.fetch_add(1, Ordering::SeqCst);
     }
 
-    /// To be asked for before a view is taken.
+    /// Begins a seqlock read. The caller then takes its RocksDB view and passes the result to [`Self::read_validate`].
     pub(crate) fn read_begin(&self) -> u64 {
         self.installs_completed.load(Ordering::SeqCst)
     }
 
-    /// Whether no installation touched a view that was taken since [`Self::read_begin`]. Two counters instead of a look at the
-    /// rows: this is asked at every read.
+    /// Returns true if no install, of any shard, was in progress since [`Self::read_begin`] returned `sequence`. Otherwise the caller
+    /// must check its view for the shard's install intent. This runs on every read, and two counters are cheaper than that lookup.
     pub(crate) fn read_validate(&self, sequence: u64) -> bool {
         self.installs_begun.load(Ordering::SeqCst) == sequence
     }
