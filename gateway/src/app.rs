@@ -312,8 +312,8 @@ impl Gateway {
                 app.auth.watch_provider(&end.stop),
                 end.stop.run_until_cancelled(Box::pin(crate::oauth::log_warnings(&app))),
                 app.cluster.watch(&end.stop),
-                app.cluster.watch_loss(&end.stop),
-                app.cluster.watch_detours(&end.stop)
+                app.cluster.watch_meta_loss(&end.stop),
+                app.cluster.watch_relays(&end.stop)
             )
         };
         // The answers of the last calls count, too.

@@ -37,13 +37,13 @@ use crate::fault::Fault;
 use crate::options::Connect;
 use crate::trace::{self, Phase};
 use balancer::Balancer;
-use choose::{Claimed, node_status, shard_of};
+use choose::{LeaderProbe, node_status, shard_of};
 pub(crate) use nodes::NodeChannel;
 use nodes::Nodes;
-use reach::Reach;
+use reach::ReachabilityCache;
 use relay::RelayRoutes;
-pub(crate) use retry_policy::broken;
-use retry_policy::{Next, backoff, exhausted, is_answer, judge};
+pub(crate) use retry_policy::stream_fault;
+use retry_policy::{RetryDecision, backoff, classify, exhausted, is_from_node};
 pub(crate) use rpc::{MetaRpc, TenantRpc};
 
 /// Attempts of one call, first one included: some ten seconds of them while nobody leads.
@@ -53,7 +53,7 @@ const REPLICAS_TRIED_MAX: usize = 3;
 /// Hints in a row that are followed without a pause: more of them contradict each other.
 const HINTS_MAX: usize = 6;
 /// How long a node may take to read a key from its own replica.
-const REPLICA_PATIENCE: Duration = Duration::from_secs(1);
+const REPLICA_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a node may take to report its status.
 pub(crate) const STATUS_TIME_MAX: Duration = Duration::from_secs(2);
 /// A credential is checked within this time or the request is refused as unavailable.
@@ -62,18 +62,18 @@ const META_DEADLINE: Duration = Duration::from_secs(5);
 /// One attempt of a call; whoever made it has the answer. Gives the entry of the shard's log that the answer rests on.
 type Attempt<'a> = BoxFuture<'a, Result<Option<u64>, Status>>;
 
-async fn keep<R>(
-    asked: impl Future<Output = Result<Response<R>, Status>>,
-    answer: &Mutex<Option<R>>,
+async fn store_response<R>(
+    rpc: impl Future<Output = Result<Response<R>, Status>>,
+    response_slot: &Mutex<Option<R>>,
 ) -> Result<Option<u64>, Status> {
     let sent = std::time::Instant::now();
-    let response = asked
+    let response = rpc
         .await
         .inspect_err(|status| trace::answered(sent, status.metadata()))?;
     trace::answered(sent, response.metadata());
-    let rests_on = rests_on::of(response.metadata());
-    *answer.lock() = Some(response.into_inner());
-    Ok(rests_on)
+    let applied_index = rests_on::of(response.metadata());
+    *response_slot.lock() = Some(response.into_inner());
+    Ok(applied_index)
 }
 
 /// One call as the nodes see it.
@@ -93,7 +93,7 @@ pub(crate) struct Call {
     /// It named the project `.all`, which stands for no project and for the team alone.
     pub(crate) is_for_team: bool,
     /// What the answer of a write rests on, once there is one.
-    pub(crate) wrote: Arc<Mutex<Option<wire::ReadPoint>>>,
+    pub(crate) write_point: Arc<Mutex<Option<wire::ReadPoint>>>,
 }
 
 impl Call {
@@ -108,7 +108,7 @@ impl Call {
             is_recall: false,
             is_agent: false,
             is_for_team: false,
-            wrote: Arc::default(),
+            write_point: Arc::default(),
         }
     }
 }
@@ -118,21 +118,21 @@ pub(crate) struct Cluster {
     nodes: Nodes,
     placement: ArcSwapOption<wire::Placement>,
     /// Held while the placement is read: when the last reading began that brought one.
-    reading: tokio::sync::Mutex<Option<Instant>>,
+    refresh_started: tokio::sync::Mutex<Option<Instant>>,
     /// Held while nodes are asked which cluster they belong to.
-    choosing: tokio::sync::Mutex<()>,
+    discovery_lock: tokio::sync::Mutex<()>,
     /// More than half of the nodes have said that they belong to it.
     is_confirmed: AtomicBool,
     /// The node that answered last, by shard. A hint only.
     leaders: RwLock<HashMap<u32, NodeId>>,
     /// Counts questions that any node may answer, so that they go to all in turn.
-    turn: AtomicUsize,
+    round_robin: AtomicUsize,
     /// Nodes that left a question unanswered, and when.
-    silent: RwLock<HashMap<NodeId, Instant>>,
+    unresponsive: RwLock<HashMap<NodeId, Instant>>,
     /// Who was found to lead a shard whose calls are not answered.
-    claimed: RwLock<HashMap<u32, Arc<Claimed>>>,
-    reach: Reach,
-    detours: RelayRoutes,
+    leader_probes: RwLock<HashMap<u32, Arc<LeaderProbe>>>,
+    reach: ReachabilityCache,
+    relays: RelayRoutes,
     pub(crate) balancer: Balancer,
 }
 
@@ -141,21 +141,21 @@ impl Cluster {
         Self {
             nodes: Nodes::new(seeds, connect),
             placement: ArcSwapOption::empty(),
-            reading: tokio::sync::Mutex::default(),
-            choosing: tokio::sync::Mutex::default(),
+            refresh_started: tokio::sync::Mutex::default(),
+            discovery_lock: tokio::sync::Mutex::default(),
             is_confirmed: AtomicBool::new(false),
             leaders: RwLock::new(HashMap::new()),
-            turn: AtomicUsize::new(0),
-            silent: RwLock::new(HashMap::new()),
-            claimed: RwLock::default(),
-            reach: Reach::default(),
-            detours: RelayRoutes::default(),
+            round_robin: AtomicUsize::new(0),
+            unresponsive: RwLock::new(HashMap::new()),
+            leader_probes: RwLock::default(),
+            reach: ReachabilityCache::default(),
+            relays: RelayRoutes::default(),
             balancer: Balancer::default(),
         }
     }
 
     /// Calls the owner of the caller's tenant, over a channel to it.
-    async fn owner<R, F>(
+    async fn call_shard<R, F>(
         &self,
         caller: &Caller,
         call: &Call,
@@ -165,26 +165,26 @@ impl Cluster {
         R: Send,
         F: Future<Output = Result<Response<R>, Status>> + Send,
     {
-        let answer = Mutex::new(None);
-        self.at_owner(caller, call, &|channel, context, left| {
-            Box::pin(keep(send(channel, context, left), &answer))
+        let response_slot = Mutex::new(None);
+        self.send_with_retries(caller, call, &|channel, context, remaining| {
+            Box::pin(store_response(send(channel, context, remaining), &response_slot))
         })
         .await?;
-        answer.into_inner().ok_or_else(Fault::internal)
+        response_slot.into_inner().ok_or_else(Fault::internal)
     }
 
-    /// The attempts of [`Self::owner`], which keeps the answer: there are a hundred kinds of answers, and this is compiled once.
-    async fn at_owner<'a>(
+    /// The attempts of [`Self::call_shard`], which keeps the answer: there are a hundred kinds of answers, and this is compiled once.
+    async fn send_with_retries<'a>(
         &self,
         caller: &Caller,
         call: &Call,
         send: &'a (dyn Fn(NodeChannel, CallContext, Duration) -> Attempt<'a> + Sync),
     ) -> Result<(), Fault> {
         let mut placement = self.placement(call.deadline).await?;
-        let mut possibly_done = false;
-        let mut last_said = String::new();
+        let mut maybe_executed = false;
+        let mut last_reason = String::new();
         // A replica that could not read what another one may have whole.
-        let mut is_damaged = false;
+        let mut replica_unavailable = false;
         let mut recall = call
             .is_recall
             .then(|| self.balancer.begin(&caller.tenant, Instant::now()));
@@ -195,17 +195,17 @@ impl Cluster {
                 Some((node, self.nodes.get(node)?))
             });
             let is_balanced = balanced.is_some();
-            let anywhere =
-                is_balanced || call.bounded && (attempt == 0 || (is_damaged && attempt < REPLICAS_TRIED_MAX));
-            let found = if is_balanced {
+            let to_any_replica =
+                is_balanced || call.bounded && (attempt == 0 || (replica_unavailable && attempt < REPLICAS_TRIED_MAX));
+            let target = if is_balanced {
                 balanced
-            } else if anywhere {
+            } else if to_any_replica {
                 self.any_replica(&placement, shard)
             } else {
                 self.replica(&placement, shard, attempt)
             };
-            let Some((node, channel)) = found else {
-                if possibly_done {
+            let Some((node, channel)) = target else {
+                if maybe_executed {
                     break;
                 }
                 return Err(Fault::unavailable(
@@ -213,9 +213,9 @@ impl Cluster {
                     Duration::from_secs(2),
                 ));
             };
-            let through = self.detours.through(node);
-            let left = call.deadline.saturating_duration_since(Instant::now());
-            if left.is_zero() {
+            let relay = self.relays.relay_for(node);
+            let remaining = call.deadline.saturating_duration_since(Instant::now());
+            if remaining.is_zero() {
                 break;
             }
             let context = CallContext {
@@ -232,52 +232,52 @@ impl Cluster {
                 is_for_team: call.is_for_team,
             };
             // Leaves the leader time to answer in its place.
-            let left = if is_balanced { left / 2 } else { left };
+            let remaining = if is_balanced { remaining / 2 } else { remaining };
             trace::attempt(shard, node);
             let timer = trace::time(Phase::Node);
-            let next = tokio::select! {
-                answer = tokio::time::timeout(left, send(channel, context, left)) => match answer {
-                    Ok(Ok(rests_on)) => {
-                        self.detours.answered(node);
-                        if !anywhere {
+            let decision = tokio::select! {
+                result = tokio::time::timeout(remaining, send(channel, context, remaining)) => match result {
+                    Ok(Ok(applied_index)) => {
+                        self.relays.record_response(node);
+                        if !to_any_replica {
                             self.remember_leader(shard, node);
                         }
-                        if let Some(applied_index) = rests_on.filter(|_| call.writes) {
+                        if let Some(applied_index) = applied_index.filter(|_| call.writes) {
                             let point = wire::ReadPoint { shard, applied_index, stamp: 0 };
-                            *call.wrote.lock() = Some(point);
+                            *call.write_point.lock() = Some(point);
                         }
                         return Ok(());
                     }
-                    Ok(Err(status)) => self.heard((node, through), &status),
-                    Err(_) if is_balanced => Next::soon(),
+                    Ok(Err(status)) => self.record_and_classify((node, relay), &status),
+                    Err(_) if is_balanced => RetryDecision::retry_soon(),
                     Err(_) => {
-                        possibly_done = true;
+                        maybe_executed = true;
                         break;
                     }
                 },
                 () = self.stops_responding(node), if is_balanced => {
-                    self.silent.write().insert(node, Instant::now());
-                    Next::soon()
+                    self.unresponsive.write().insert(node, Instant::now());
+                    RetryDecision::retry_soon()
                 }
-                leader = self.leads_elsewhere(&placement, shard, node), if !is_balanced => {
-                    self.silent.write().insert(node, Instant::now());
+                leader = self.wait_for_reroute(&placement, shard, node), if !is_balanced => {
+                    self.unresponsive.write().insert(node, Instant::now());
                     tracing::info!(shard, asked = %node, %leader, "a node did not respond; trying the new leader or another route");
-                    Next::Retry {
+                    RetryDecision::Retry {
                         pause: Duration::ZERO,
                         refresh: false,
-                        certain: false,
+                        not_executed: false,
                         leader: Some(leader),
                         same_node: false,
-                        why: String::new(),
+                        reason: String::new(),
                     }
                 }
             };
             drop(timer);
             // Whatever kept the chosen replica from answering, the leader decides.
             if let Some(recall) = recall.as_mut().filter(|_| is_balanced) {
-                match next {
-                    Next::GiveUp(fault) if fault.code == "validation_failed" => return Err(fault),
-                    Next::Retry {
+                match decision {
+                    RetryDecision::Fail(fault) if fault.code == "validation_failed" => return Err(fault),
+                    RetryDecision::Retry {
                         leader: Some(leader), ..
                     } => self.remember_leader(shard, leader),
                     _ => {}
@@ -285,26 +285,28 @@ impl Cluster {
                 recall.exclude(Instant::now());
                 continue;
             }
-            match next {
+            match decision {
                 // The leader may know more; what this replica cannot read, others may have.
-                Next::GiveUp(fault) | Next::GiveUpUndone(fault) if anywhere => is_damaged |= fault.status == 503,
-                Next::GiveUp(fault) if call.bounded && attempt < REPLICAS_TRIED_MAX && fault.status == 503 => {}
-                Next::GiveUpUndone(_) if call.writes && possibly_done => break,
-                Next::GiveUp(fault) if call.writes && possibly_done && fault.status == 503 => break,
-                Next::GiveUp(fault) | Next::GiveUpUndone(fault) => return Err(fault),
-                Next::Retry {
+                RetryDecision::Fail(fault) | RetryDecision::FailNotExecuted(fault) if to_any_replica => {
+                    replica_unavailable |= fault.status == 503;
+                }
+                RetryDecision::Fail(fault) if call.bounded && attempt < REPLICAS_TRIED_MAX && fault.status == 503 => {}
+                RetryDecision::FailNotExecuted(_) if call.writes && maybe_executed => break,
+                RetryDecision::Fail(fault) if call.writes && maybe_executed && fault.status == 503 => break,
+                RetryDecision::Fail(fault) | RetryDecision::FailNotExecuted(fault) => return Err(fault),
+                RetryDecision::Retry {
                     pause,
                     refresh,
-                    certain,
+                    not_executed,
                     leader,
                     same_node,
-                    why,
+                    reason,
                 } => {
-                    possibly_done |= !certain;
-                    if !why.is_empty() {
-                        last_said = why;
+                    maybe_executed |= !not_executed;
+                    if !reason.is_empty() {
+                        last_reason = reason;
                     }
-                    if !anywhere && !same_node {
+                    if !to_any_replica && !same_node {
                         self.forget_leader(shard, node);
                     }
                     let pause = match leader.filter(|leader| *leader != node) {
@@ -320,42 +322,42 @@ impl Cluster {
                     let _timer = trace::time(Phase::Backoff);
                     tokio::time::sleep(pause).await;
                     // What was heard of meanwhile costs nothing; a wrong route is worth a question.
-                    let is_unknown = leader.is_some_and(|leader| self.nodes.get(leader).is_none());
-                    let read = if refresh || is_unknown {
+                    let is_leader_unknown = leader.is_some_and(|leader| self.nodes.get(leader).is_none());
+                    let latest = if refresh || is_leader_unknown {
                         self.refresh(call.deadline).await
                     } else {
                         self.placement(call.deadline).await
                     };
-                    placement = match read {
+                    placement = match latest {
                         Ok(placement) => placement,
-                        Err(_) if call.writes && possibly_done => break,
+                        Err(_) if call.writes && maybe_executed => break,
                         Err(fault) => return Err(fault),
                     };
                 }
             }
         }
-        Err(exhausted(call, possibly_done, &last_said))
+        Err(exhausted(call, maybe_executed, &last_reason))
     }
 
     /// What an error means. `asked` is the node and the one through which it was asked.
-    fn heard(&self, asked: (NodeId, Option<NodeId>), status: &Status) -> Next {
-        let (node, through) = asked;
-        if is_answer(status) {
-            self.detours.answered(node);
+    fn record_and_classify(&self, route: (NodeId, Option<NodeId>), status: &Status) -> RetryDecision {
+        let (node, relay) = route;
+        if is_from_node(status) {
+            self.relays.record_response(node);
         } else {
-            self.detours.missed(node, through);
+            self.relays.record_failure(node, relay);
         }
-        judge(status)
+        classify(status)
     }
 
     /// What each node says of itself; None where one does not answer within `patience`.
-    pub(crate) async fn statuses(&self, patience: Duration) -> Vec<(NodeId, Option<wire::NodeStatusReply>)> {
-        let asked = self
+    pub(crate) async fn statuses(&self, timeout: Duration) -> Vec<(NodeId, Option<wire::NodeStatusReply>)> {
+        let requests = self
             .nodes
             .all()
             .into_iter()
-            .map(|(node, channel)| async move { (node, node_status(channel, patience).await) });
-        futures::future::join_all(asked).await
+            .map(|(node, channel)| async move { (node, node_status(channel, timeout).await) });
+        futures::future::join_all(requests).await
     }
 
     /// The placement as last read, if any.
@@ -364,7 +366,7 @@ impl Cluster {
     }
 
     /// The shard of a tenant, as far as it is known here.
-    pub(crate) fn owner_of(&self, tenant: &TenantId) -> Option<u32> {
+    pub(crate) fn shard_of_tenant(&self, tenant: &TenantId) -> Option<u32> {
         shard_of(self.known_placement().as_deref()?, tenant).ok()
     }
 
@@ -377,52 +379,54 @@ impl Cluster {
 
     /// Reads the placement. Calls that want it at the same time, such as all of a slot that has moved, share one reading.
     async fn refresh(&self, deadline: Instant) -> Result<Arc<wire::Placement>, Fault> {
-        let wanted_at = Instant::now();
-        let Ok(mut last_began) = tokio::time::timeout_at(deadline, self.reading.lock()).await else {
+        let requested_at = Instant::now();
+        let Ok(mut last_started) = tokio::time::timeout_at(deadline, self.refresh_started.lock()).await else {
             return Err(Fault::unavailable(
                 "timed out waiting for the placement; retry the call",
                 Duration::from_secs(1),
             ));
         };
         if let Some(known) = self.placement.load_full()
-            && last_began.is_some_and(|began| began >= wanted_at)
+            && last_started.is_some_and(|started| started >= requested_at)
         {
             return Ok(known);
         }
-        let began = Instant::now();
-        let read = self
-            .meta_until(deadline, |mut client, left| async move {
-                client.get_placement(timed(wire::GetPlacementRequest {}, left)).await
+        let started = Instant::now();
+        let received = self
+            .meta_until(deadline, |mut client, remaining| async move {
+                client
+                    .get_placement(timed(wire::GetPlacementRequest {}, remaining))
+                    .await
             })
             .await?;
-        *last_began = Some(began);
-        Ok(self.learn(read))
+        *last_started = Some(started);
+        Ok(self.update_placement(received))
     }
 
     /// Takes a placement if it is newer, and the ways to nodes that it names. Gives the newest.
-    fn learn(&self, read: wire::Placement) -> Arc<wire::Placement> {
-        let (ours, its) = (self.nodes.introduction.cluster(), cluster_id::cluster_of(&read));
-        if ours.is_some() && ours != its {
-            return self.placement.load_full().unwrap_or_else(|| Arc::new(read));
+    fn update_placement(&self, received: wire::Placement) -> Arc<wire::Placement> {
+        let (ours, theirs) = (self.nodes.introduction.cluster(), cluster_id::cluster_of(&received));
+        if ours.is_some() && ours != theirs {
+            return self.placement.load_full().unwrap_or_else(|| Arc::new(received));
         }
-        let read = Arc::new(read);
+        let received = Arc::new(received);
         // A node that lags must not take us back.
         let newer = self
             .placement
             .load()
             .as_ref()
-            .is_none_or(|known| read.version >= known.version || read.cluster_id != known.cluster_id);
+            .is_none_or(|known| received.version >= known.version || received.cluster_id != known.cluster_id);
         if newer {
-            self.nodes.learn(&read.nodes);
-            self.placement.store(Some(Arc::clone(&read)));
+            self.nodes.learn(&received.nodes);
+            self.placement.store(Some(Arc::clone(&received)));
         }
-        self.placement.load_full().unwrap_or(read)
+        self.placement.load_full().unwrap_or(received)
     }
 }
 
 /// A request that tells the node how long its answer is waited for.
-pub(crate) fn timed<T>(message: T, left: Duration) -> Request<T> {
+pub(crate) fn timed<T>(message: T, remaining: Duration) -> Request<T> {
     let mut request = Request::new(message);
-    request.set_timeout(left);
+    request.set_timeout(remaining);
     request
 }

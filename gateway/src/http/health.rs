@@ -106,7 +106,7 @@ async fn degraded(app: &App) -> Vec<String> {
 }
 
 fn silent(app: &App, node: NodeId) -> String {
-    match app.cluster.detour(node) {
+    match app.cluster.relay_for(node) {
         Some(through) => format!("{node} does not answer this gateway; its calls go through {through}"),
         None => format!("{node} does not answer"),
     }

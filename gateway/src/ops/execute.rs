@@ -170,7 +170,7 @@ async fn run(
     }
     Box::pin(handles::resolve(&cx, &mut checked)).await?;
     *named_id = id_named_by(&checked);
-    let owner = app.cluster.owner_of(&caller.tenant);
+    let owner = app.cluster.shard_of_tenant(&caller.tenant);
     let index = match read_after {
         Some(read_at) => app.read_points.open(&read_at, cx.tenant(), owner)?,
         None => Some(0),
@@ -198,7 +198,7 @@ async fn run(
         (None, Surface::Rest) => reply.answer.complete(),
     };
     content.link = link;
-    content.read_at = cx.call.wrote.lock().take().map(|point| cx.read_at(Some(&point)));
+    content.read_at = cx.call.write_point.lock().take().map(|point| cx.read_at(Some(&point)));
     if counts_as_use {
         app.uses.note(&caller.tenant, &content.shown);
     }

@@ -19,16 +19,16 @@ use super::{Cluster, NodeChannel, timed};
 use crate::fault::Fault;
 
 /// A call that is not answered for this long makes us ask the other replicas whether its node leads at all.
-const SUSPICIOUS_AFTER: Duration = Duration::from_millis(1_000);
+const PROBE_AFTER: Duration = Duration::from_millis(1_000);
 /// How soon the replicas are asked again while none of them says that it leads.
-const LEADERLESS_AFTER: Duration = Duration::from_millis(250);
+const LEADERLESS_PROBE_INTERVAL: Duration = Duration::from_millis(250);
 /// What the others have left once one node has answered: whoever stands still is not waited for.
-const OTHERS_HAVE: Duration = Duration::from_millis(250);
+const STRAGGLER_TIMEOUT: Duration = Duration::from_millis(250);
 /// For so long a node that left a question unanswered gets none that others can answer.
-const SILENT_FOR: Duration = Duration::from_secs(10);
+const UNRESPONSIVE_FOR: Duration = Duration::from_secs(10);
 
 /// The leader that was found last, and when.
-pub(super) type Claimed = tokio::sync::Mutex<Option<(Instant, Option<NodeId>)>>;
+pub(super) type LeaderProbe = tokio::sync::Mutex<Option<(Instant, Option<NodeId>)>>;
 
 impl Cluster {
     /// The replica to ask: the leader if we know it, else the voters in turn.
@@ -39,7 +39,7 @@ impl Cluster {
         attempt: usize,
     ) -> Option<(NodeId, NodeChannel)> {
         if let Some(leader) = self.leaders.read().get(&shard).copied()
-            && let Some(channel) = self.way_to(leader)
+            && let Some(channel) = self.channel_to(leader)
         {
             return Some((leader, channel));
         }
@@ -49,16 +49,18 @@ impl Cluster {
             .iter()
             .filter_map(|replica| {
                 let node = NodeId(replica.node);
-                self.way_to(node).map(|channel| (node, channel))
+                self.channel_to(node).map(|channel| (node, channel))
             })
             .collect();
         reachable.get(attempt.checked_rem(reachable.len())?).cloned()
     }
 
     /// Whether a node has left a question unanswered in the last moments.
-    pub(super) fn was_silent(&self, node: NodeId) -> bool {
-        let silent = self.silent.read();
-        silent.get(&node).is_some_and(|at| at.elapsed() < SILENT_FOR)
+    pub(super) fn was_unresponsive(&self, node: NodeId) -> bool {
+        let unresponsive = self.unresponsive.read();
+        unresponsive
+            .get(&node)
+            .is_some_and(|at| at.elapsed() < UNRESPONSIVE_FOR)
     }
 
     /// Replicas in turn, for reads that need not be the newest.
@@ -73,15 +75,16 @@ impl Cluster {
                 self.nodes.get(node).map(|channel| (node, channel))
             });
         let mut reachable: Vec<(NodeId, NodeChannel)> = voting.collect();
-        let silent = self.silent.read();
-        let is_silent = |node: &NodeId| {
-            silent.get(node).is_some_and(|at| at.elapsed() < SILENT_FOR) || self.detours.through(*node).is_some()
+        let unresponsive = self.unresponsive.read();
+        let is_avoided = |node: &NodeId| {
+            unresponsive.get(node).is_some_and(|at| at.elapsed() < UNRESPONSIVE_FOR)
+                || self.relays.relay_for(*node).is_some()
         };
-        if reachable.iter().any(|(node, _)| !is_silent(node)) {
-            reachable.retain(|(node, _)| !is_silent(node));
+        if reachable.iter().any(|(node, _)| !is_avoided(node)) {
+            reachable.retain(|(node, _)| !is_avoided(node));
         }
-        drop(silent);
-        let at = self.turn.fetch_add(1, Ordering::Relaxed);
+        drop(unresponsive);
+        let at = self.round_robin.fetch_add(1, Ordering::Relaxed);
         reachable.get(at.checked_rem(reachable.len())?).cloned()
     }
 
@@ -95,16 +98,16 @@ impl Cluster {
         let voters = replicas.filter(|replica| replica.state == u32::from(ReplicaState::Voting.number()));
         voters
             .map(|replica| NodeId(replica.node))
-            .filter(|node| !self.was_silent(*node) && self.detours.through(*node).is_none())
+            .filter(|node| !self.was_unresponsive(*node) && self.relays.relay_for(*node).is_none())
             .collect()
     }
 
     /// Ends when a node no longer reports its status. One that is only slow keeps its call.
     pub(super) async fn stops_responding(&self, node: NodeId) {
         loop {
-            tokio::time::sleep(SUSPICIOUS_AFTER / 2).await;
+            tokio::time::sleep(PROBE_AFTER / 2).await;
             let Some(channel) = self.nodes.get(node) else { return };
-            if node_status(channel, SUSPICIOUS_AFTER / 2).await.is_none() {
+            if node_status(channel, PROBE_AFTER / 2).await.is_none() {
                 return;
             }
         }
@@ -113,12 +116,12 @@ impl Cluster {
     /// The node to ask about the meta shard. Without a placement any node may know it.
     pub(super) fn meta_replica(&self, attempt: usize) -> Option<(NodeId, NodeChannel)> {
         let placement = self.placement.load_full();
-        let holder = placement
+        let replica = placement
             .as_ref()
             .and_then(|placement| self.replica(placement, ShardId::META.0, attempt));
-        holder.or_else(|| {
+        replica.or_else(|| {
             let all = self.nodes.all();
-            let at = self.turn.fetch_add(1, Ordering::Relaxed);
+            let at = self.round_robin.fetch_add(1, Ordering::Relaxed);
             all.get(at.checked_rem(all.len())?).cloned()
         })
     }
@@ -126,52 +129,52 @@ impl Cluster {
     /// Ends when a call has not been answered for long and another node leads the shard in a later term: whoever was asked
     /// may be cut off, or stand still, and its answer will never come. A node that was voted out and does not know it says
     /// that it leads, too. Ends also when the node that was asked is found to be reached through another one only.
-    pub(super) async fn leads_elsewhere(&self, placement: &wire::Placement, shard: u32, asked: NodeId) -> NodeId {
-        let mut pause = SUSPICIOUS_AFTER;
-        let way = self.detours.through(asked);
+    pub(super) async fn wait_for_reroute(&self, placement: &wire::Placement, shard: u32, target: NodeId) -> NodeId {
+        let mut pause = PROBE_AFTER;
+        let initial_relay = self.relays.relay_for(target);
         loop {
             tokio::time::sleep(pause).await;
-            self.detours.suspect(asked);
-            let known = Arc::clone(self.claimed.write().entry(shard).or_default());
+            self.relays.suspect(target);
+            let cached = Arc::clone(self.leader_probes.write().entry(shard).or_default());
             // Held while it is asked: of many calls that wait for the same node one asks for all.
-            let mut known = known.lock().await;
-            let leader = match *known {
-                Some((at, leader)) if at.elapsed() < look_again_after(leader) => leader,
+            let mut cached = cached.lock().await;
+            let leader = match *cached {
+                Some((at, leader)) if at.elapsed() < probe_interval(leader) => leader,
                 _ => {
-                    let leader = self.claimed_leader(placement, shard).await;
-                    *known = Some((Instant::now(), leader));
+                    let leader = self.probe_leader(placement, shard).await;
+                    *cached = Some((Instant::now(), leader));
                     leader
                 }
             };
-            drop(known);
-            pause = look_again_after(leader);
+            drop(cached);
+            pause = probe_interval(leader);
             if let Some(leader) = leader
-                && leader != asked
+                && leader != target
             {
                 return leader;
             }
-            let way_now = self.detours.through(asked);
-            if way_now.is_some() && way_now != way {
-                return asked;
+            let current_relay = self.relays.relay_for(target);
+            if current_relay.is_some() && current_relay != initial_relay {
+                return target;
             }
         }
     }
 
     /// Whoever says that it leads a shard, in the latest term of those that say so.
-    async fn claimed_leader(&self, placement: &wire::Placement, shard: u32) -> Option<NodeId> {
+    async fn probe_leader(&self, placement: &wire::Placement, shard: u32) -> Option<NodeId> {
         let replicas = placement.shards.iter().find(|known| known.shard == shard);
-        let holders = replicas
+        let channels = replicas
             .into_iter()
             .flat_map(|known| &known.replicas)
             .map(|replica| NodeId(replica.node))
             .filter_map(|node| self.nodes.get(node).map(|channel| (node, channel)));
-        let asked = holders.map(|(node, channel)| async move {
-            let status = node_status(channel, SUSPICIOUS_AFTER).await?;
+        let requests = channels.map(|(node, channel)| async move {
+            let status = node_status(channel, PROBE_AFTER).await?;
             let mut shards = status.shards.iter();
             let led = shards.find(|known| known.shard == shard && known.is_leader && known.is_led);
             Some(led.map(|led| (led.term, node)))
         });
-        let claims = soon_answered(asked).await;
+        let claims = gather_responses(requests).await;
         claims.into_iter().flatten().max().map(|(_, leader)| leader)
     }
 
@@ -189,36 +192,36 @@ impl Cluster {
     }
 }
 
-const fn look_again_after(leader: Option<NodeId>) -> Duration {
+const fn probe_interval(leader: Option<NodeId>) -> Duration {
     match leader {
-        Some(_) => SUSPICIOUS_AFTER,
-        None => LEADERLESS_AFTER,
+        Some(_) => PROBE_AFTER,
+        None => LEADERLESS_PROBE_INTERVAL,
     }
 }
 
 /// Answers of nodes that are asked side by side: the first, and what comes within a moment after it.
-pub(super) async fn soon_answered<T>(asked: impl IntoIterator<Item = impl Future<Output = Option<T>>>) -> Vec<T> {
-    let mut asked: FuturesUnordered<_> = asked.into_iter().collect();
-    let mut answers = Vec::new();
-    while answers.is_empty()
-        && let Some(answer) = asked.next().await
+pub(super) async fn gather_responses<T>(requests: impl IntoIterator<Item = impl Future<Output = Option<T>>>) -> Vec<T> {
+    let mut requests: FuturesUnordered<_> = requests.into_iter().collect();
+    let mut responses = Vec::new();
+    while responses.is_empty()
+        && let Some(response) = requests.next().await
     {
-        answers.extend(answer);
+        responses.extend(response);
     }
-    let others = async {
-        while let Some(answer) = asked.next().await {
-            answers.extend(answer);
+    let stragglers = async {
+        while let Some(response) = requests.next().await {
+            responses.extend(response);
         }
     };
     // Those that are late are not needed.
-    let _ = tokio::time::timeout(OTHERS_HAVE, others).await;
-    answers
+    let _ = tokio::time::timeout(STRAGGLER_TIMEOUT, stragglers).await;
+    responses
 }
 
-pub(super) async fn node_status(channel: NodeChannel, patience: Duration) -> Option<wire::NodeStatusReply> {
+pub(super) async fn node_status(channel: NodeChannel, timeout: Duration) -> Option<wire::NodeStatusReply> {
     let mut client = MetaServiceClient::new(channel);
-    let request = timed(wire::NodeStatusRequest {}, patience);
-    let reply = tokio::time::timeout(patience, client.node_status(request)).await;
+    let request = timed(wire::NodeStatusRequest {}, timeout);
+    let reply = tokio::time::timeout(timeout, client.node_status(request)).await;
     reply.ok().and_then(Result::ok).map(Response::into_inner)
 }
 
@@ -239,25 +242,25 @@ mod tests {
 
     use super::*;
 
-    fn answers(answer: Option<u32>) -> BoxFuture<'static, Option<u32>> {
-        Box::pin(ready(answer))
+    fn responds(response: Option<u32>) -> BoxFuture<'static, Option<u32>> {
+        Box::pin(ready(response))
     }
 
     #[tokio::test]
-    async fn a_node_that_stands_still_is_not_waited_for() {
-        let still: BoxFuture<'static, Option<u32>> = Box::pin(pending());
-        let mut heard = soon_answered([still, answers(Some(2)), answers(None), answers(Some(3))]).await;
-        heard.sort_unstable();
-        assert_eq!(heard, [2, 3]);
+    async fn a_stalled_node_is_not_waited_for() {
+        let stalled: BoxFuture<'static, Option<u32>> = Box::pin(pending());
+        let mut responses = gather_responses([stalled, responds(Some(2)), responds(None), responds(Some(3))]).await;
+        responses.sort_unstable();
+        assert_eq!(responses, [2, 3]);
     }
 
     #[tokio::test]
-    async fn who_has_nothing_to_say_ends_no_waiting() {
+    async fn a_failed_request_does_not_start_the_straggler_timeout() {
         let late: BoxFuture<'static, Option<u32>> = Box::pin(async {
-            tokio::time::sleep(2 * OTHERS_HAVE).await;
+            tokio::time::sleep(2 * STRAGGLER_TIMEOUT).await;
             Some(2)
         });
-        assert_eq!(soon_answered([answers(None), late]).await, [2]);
-        assert!(soon_answered([answers(None), answers(None)]).await.is_empty());
+        assert_eq!(gather_responses([responds(None), late]).await, [2]);
+        assert!(gather_responses([responds(None), responds(None)]).await.is_empty());
     }
 }

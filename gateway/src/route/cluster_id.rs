@@ -9,7 +9,7 @@ use waggle_proto::seeds::{may_be_stray, most_told, votes};
 use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 
-use super::{Cluster, REPLICA_PATIENCE, timed};
+use super::{Cluster, REPLICA_TIMEOUT, timed};
 
 impl Cluster {
     /// Makes sure that a placement is known, if any node answers.
@@ -18,9 +18,9 @@ impl Cluster {
             return;
         }
         // Held while they are asked: all calls at the start wait for one round.
-        let _asking = self.choosing.lock().await;
+        let _guard = self.discovery_lock.lock().await;
         if self.placement.load().is_none() {
-            self.vote(deadline).await;
+            self.discover_cluster(deadline).await;
         }
     }
 
@@ -28,8 +28,8 @@ impl Cluster {
     /// back.
     pub(super) async fn confirm_cluster(&self, deadline: Instant) {
         if !self.is_confirmed.load(Ordering::Relaxed) {
-            let _asking = self.choosing.lock().await;
-            self.vote(deadline).await;
+            let _guard = self.discovery_lock.lock().await;
+            self.discover_cluster(deadline).await;
         }
     }
 
@@ -46,7 +46,7 @@ impl Cluster {
         let Some(placement) = self.known_placement().filter(|placement| placement.nodes.len() > 1) else {
             return;
         };
-        let statuses = self.statuses(REPLICA_PATIENCE).await;
+        let statuses = self.statuses(REPLICA_TIMEOUT).await;
         let moved = statuses.into_iter().filter_map(|(node, status)| {
             let known = placement.nodes.iter().find(|known| known.id == node.0)?;
             let address = status?.address;
@@ -58,43 +58,50 @@ impl Cluster {
         });
         let request = wire::NoteAddressesRequest { moved: moved.collect() };
         let nodes = self.nodes.all().into_iter().filter(|_| !request.moved.is_empty());
-        let told = nodes.map(|(_, channel)| {
+        let requests = nodes.map(|(_, channel)| {
             let request = request.clone();
             async move {
                 let mut client = MetaServiceClient::new(channel);
-                tokio::time::timeout(REPLICA_PATIENCE, client.note_addresses(request)).await
+                tokio::time::timeout(REPLICA_TIMEOUT, client.note_addresses(request)).await
             }
         });
-        futures::future::join_all(told).await;
+        futures::future::join_all(requests).await;
     }
 
     /// Takes the cluster that most of the nodes belong to which answer.
-    async fn vote(&self, deadline: Instant) {
-        let patience = REPLICA_PATIENCE.min(deadline.saturating_duration_since(Instant::now()));
+    async fn discover_cluster(&self, deadline: Instant) {
+        let timeout = REPLICA_TIMEOUT.min(deadline.saturating_duration_since(Instant::now()));
         // Whoever is of another cluster than we believe must answer, too.
         let nodes = self.nodes.all_unintroduced();
-        let asked = nodes.iter().cloned().map(|channel| async move {
+        let requests = nodes.iter().cloned().map(|channel| async move {
             let mut client = MetaServiceClient::new(channel);
-            let answer = client.get_placement(timed(wire::GetPlacementRequest {}, patience));
-            let answer = tokio::time::timeout(patience, answer).await;
-            Some(answer.ok()?.ok()?.into_inner())
+            let response = client.get_placement(timed(wire::GetPlacementRequest {}, timeout));
+            let response = tokio::time::timeout(timeout, response).await;
+            Some(response.ok()?.ok()?.into_inner())
         });
-        let told: Vec<wire::Placement> = futures::future::join_all(asked).await.into_iter().flatten().collect();
-        let Some(chosen) = most_told(&told) else {
+        let placements: Vec<wire::Placement> = futures::future::join_all(requests)
+            .await
+            .into_iter()
+            .flatten()
+            .collect();
+        let Some(chosen) = most_told(&placements) else {
             return;
         };
-        if told.iter().any(|placement| placement.cluster_id != chosen.cluster_id) {
+        if placements
+            .iter()
+            .any(|placement| placement.cluster_id != chosen.cluster_id)
+        {
             tracing::error!(
                 "the nodes in gateway.nodes belong to different clusters; this gateway serves the majority's"
             );
         }
-        let is_most = 2 * votes(&told, chosen) > nodes.len();
+        let has_majority = 2 * votes(&placements, chosen) > nodes.len();
         let (ours, cluster) = (self.nodes.introduction.cluster(), cluster_of(chosen));
-        let is_ours_silent = !told.iter().any(|placement| cluster_of(placement) == ours);
-        if ours.is_some() && ours != cluster && !is_most && is_ours_silent {
+        let is_ours_absent = !placements.iter().any(|placement| cluster_of(placement) == ours);
+        if ours.is_some() && ours != cluster && !has_majority && is_ours_absent {
             return;
         }
-        self.is_confirmed.store(is_most, Ordering::Relaxed);
+        self.is_confirmed.store(has_majority, Ordering::Relaxed);
         if let Some(cluster) = cluster
             && ours != Some(cluster)
         {
@@ -102,7 +109,7 @@ impl Cluster {
             self.leaders.write().clear();
             self.placement.store(None);
         }
-        self.learn(chosen.clone());
+        self.update_placement(chosen.clone());
     }
 }
 

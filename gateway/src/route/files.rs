@@ -15,7 +15,7 @@ use waggle_proto::wire::transfer_service_client::TransferServiceClient;
 use waggle_proto::wire::{FilePiece, ReadFileRequest};
 
 use super::choose::node_status;
-use super::{Cluster, META_DEADLINE, REPLICA_PATIENCE, timed};
+use super::{Cluster, META_DEADLINE, REPLICA_TIMEOUT, timed};
 use crate::fault::Fault;
 
 const PIECE_BYTES: usize = 256 * 1024;
@@ -33,16 +33,16 @@ impl Cluster {
     pub(crate) async fn keep_file(&self, name: &FileName, path: &Path) -> Result<Option<NodeId>, Fault> {
         let deadline = Instant::now() + TRANSFER_TIME_MAX;
         let mut nodes = self.nodes.all();
-        let turn = self.turn.fetch_add(1, Ordering::Relaxed);
+        let turn = self.round_robin.fetch_add(1, Ordering::Relaxed);
         let first = turn.checked_rem(nodes.len()).unwrap_or(0);
         nodes.rotate_left(first);
         // Those last that left a question unanswered lately.
-        nodes.sort_by_key(|(node, _)| self.was_silent(*node));
+        nodes.sort_by_key(|(node, _)| self.was_unresponsive(*node));
         let mut last = None;
         for (node, channel) in nodes {
             // One that stands still would hold the upload until its connection is given up.
-            if node_status(channel.clone(), REPLICA_PATIENCE).await.is_none() {
-                self.silent.write().insert(node, Instant::now());
+            if node_status(channel.clone(), REPLICA_TIMEOUT).await.is_none() {
+                self.unresponsive.write().insert(node, Instant::now());
                 continue;
             }
             let file = File::open(path).await.map_err(|_| Fault::internal())?;

@@ -11,9 +11,11 @@ use waggle_domain::cluster::meta::ShardId;
 use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 
-use super::choose::soon_answered;
-use super::retry_policy::{Next, backoff};
-use super::{ATTEMPTS_MAX, Attempt, Cluster, HINTS_MAX, META_DEADLINE, NodeChannel, REPLICA_PATIENCE, keep, timed};
+use super::choose::gather_responses;
+use super::retry_policy::{RetryDecision, backoff};
+use super::{
+    ATTEMPTS_MAX, Attempt, Cluster, HINTS_MAX, META_DEADLINE, NodeChannel, REPLICA_TIMEOUT, store_response, timed,
+};
 use crate::fault::Fault;
 
 /// How long one node may take to answer for the meta shard before another one is asked.
@@ -32,7 +34,7 @@ impl Cluster {
     {
         let answer = Mutex::new(None);
         self.at_meta(Instant::now() + time, time, &|client, left| {
-            Box::pin(keep(send(client, left), &answer))
+            Box::pin(store_response(send(client, left), &answer))
         })
         .await?;
         answer.into_inner().ok_or_else(Fault::internal)
@@ -61,7 +63,7 @@ impl Cluster {
     {
         let answer = Mutex::new(None);
         self.at_meta(deadline, META_ATTEMPT_MAX, &|client, left| {
-            Box::pin(keep(send(client, left), &answer))
+            Box::pin(store_response(send(client, left), &answer))
         })
         .await?;
         answer.into_inner().ok_or_else(Fault::internal)
@@ -80,25 +82,25 @@ impl Cluster {
             let Some((node, channel)) = self.meta_replica(attempt).filter(|_| !left.is_zero()) else {
                 break;
             };
-            let through = self.detours.through(node);
+            let through = self.relays.relay_for(node);
             let client = MetaServiceClient::new(channel).max_decoding_message_size(RPC_BYTES_MAX);
             let patience = left.min(patience);
             let next = match tokio::time::timeout(patience, send(client, left)).await {
                 Ok(Ok(_)) => {
-                    self.detours.answered(node);
+                    self.relays.record_response(node);
                     self.remember_leader(ShardId::META.0, node);
                     return Ok(());
                 }
-                Ok(Err(status)) => self.heard((node, through), &status),
+                Ok(Err(status)) => self.record_and_classify((node, through), &status),
                 Err(_) => {
-                    self.detours.suspect(node);
+                    self.relays.suspect(node);
                     tracing::info!(%node, "a meta shard node did not respond; trying another one");
-                    Next::soon()
+                    RetryDecision::retry_soon()
                 }
             };
             match next {
-                Next::GiveUp(fault) | Next::GiveUpUndone(fault) => return Err(fault),
-                Next::Retry { pause, leader, .. } => {
+                RetryDecision::Fail(fault) | RetryDecision::FailNotExecuted(fault) => return Err(fault),
+                RetryDecision::Retry { pause, leader, .. } => {
                     self.forget_leader(ShardId::META.0, node);
                     let pause = match leader.filter(|leader| *leader != node) {
                         Some(leader) if self.nodes.get(leader).is_some() && attempt < HINTS_MAX => {
@@ -132,12 +134,12 @@ impl Cluster {
     /// none answers. A revocation that one of them has heard of counts, if it answers soon.
     pub(crate) async fn find_key_without_leader(&self, kid: &str) -> Option<wire::FindKeyReply> {
         let asked = self.nodes.all().into_iter().map(|(_, channel)| async move {
-            let request = timed(key_question(kid, true), REPLICA_PATIENCE);
+            let request = timed(key_question(kid, true), REPLICA_TIMEOUT);
             let mut client = MetaServiceClient::new(channel);
-            let answer = tokio::time::timeout(REPLICA_PATIENCE, client.find_key(request)).await;
+            let answer = tokio::time::timeout(REPLICA_TIMEOUT, client.find_key(request)).await;
             Some(answer.ok()?.ok()?.into_inner()).filter(|reply| reply.key.is_some())
         });
-        let answers = soon_answered(asked).await;
+        let answers = gather_responses(asked).await;
         let is_revoked = |reply: &wire::FindKeyReply| reply.key.as_ref().is_some_and(|key| key.revoked_at.is_some());
         answers.into_iter().max_by_key(is_revoked)
     }

@@ -15,15 +15,15 @@ use super::quorum::Quorum;
 use super::{Cluster, NodeChannel, timed};
 
 /// How old an answer may be that is given again.
-const AGE_MAX: Duration = Duration::from_secs(1);
+const CACHE_TTL: Duration = Duration::from_secs(1);
 /// How long the loss of the meta shard is believed. It is asked for again every second, so nobody waits for that.
-const LOSS_BELIEVED: Duration = Duration::from_secs(3);
+const META_LOSS_TTL: Duration = Duration::from_secs(3);
 /// How long a node may take to show that it is there.
-const PATIENCE: Duration = Duration::from_secs(1);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Answers that are remembered for a moment: health checks and failing credentials ask often.
 #[derive(Default)]
-pub(super) struct Reach {
+pub(super) struct ReachabilityCache {
     any_shard: Mutex<Option<(Instant, bool)>>,
     meta_lost: Mutex<Option<(Instant, bool)>>,
     quorum: Mutex<Option<(Instant, Quorum)>>,
@@ -35,7 +35,7 @@ impl Cluster {
     /// Whether any shard is served by a node that answers here. A node that is cut off from the others answers, too, and
     /// can do nothing for anybody.
     pub(crate) async fn reaches_a_shard(&self) -> bool {
-        remembered(&self.reach.any_shard, async {
+        cached(&self.reach.any_shard, async {
             let is_led = |status: &wire::NodeStatusReply| status.shards.iter().any(|shard| shard.is_led);
             self.find_node(is_led).await == Some(true)
         })
@@ -44,13 +44,13 @@ impl Cluster {
 
     /// Which shards have a quorum, according to the nodes that respond.
     pub(crate) async fn quorum(&self) -> Quorum {
-        remembered(&self.reach.quorum, async {
-            let placement = self.placement(Instant::now() + PATIENCE).await.ok();
-            let asked = self.nodes.all().into_iter();
-            let asked = asked.map(|(node, channel)| look(self.way_to(node).unwrap_or(channel)));
+        cached(&self.reach.quorum, async {
+            let placement = self.placement(Instant::now() + PROBE_TIMEOUT).await.ok();
+            let probes = self.nodes.all().into_iter();
+            let probes = probes.map(|(node, channel)| probe(self.channel_to(node).unwrap_or(channel)));
             let mut statuses = Vec::new();
-            for answer in futures::future::join_all(asked).await {
-                if let HealthProbe::Tells(Some(status)) = answer {
+            for result in futures::future::join_all(probes).await {
+                if let HealthProbe::Responded(Some(status)) = result {
                     statuses.push(*status);
                 }
             }
@@ -62,7 +62,7 @@ impl Cluster {
     /// Whether nodes answer, and none of them leads the meta shard: it has no leader, or one that cannot be reached from here. In
     /// the second case the others hear of every change, and can tell.
     pub(crate) async fn has_lost_meta(&self) -> bool {
-        remembered(&self.reach.meta_lost, async {
+        cached(&self.reach.meta_lost, async {
             let is_led = |status: &wire::NodeStatusReply| {
                 let mut shards = status.shards.iter();
                 shards.any(|shard| shard.shard == ShardId::META.0 && shard.is_leader && shard.is_led)
@@ -76,15 +76,15 @@ impl Cluster {
 
     /// What [`Self::has_lost_meta`] found in the last moments, without asking.
     pub(crate) fn had_lost_meta(&self) -> bool {
-        self.reach.lost_at.lock().is_some_and(|at| at.elapsed() < LOSS_BELIEVED)
+        self.reach.lost_at.lock().is_some_and(|at| at.elapsed() < META_LOSS_TTL)
     }
 
     /// While the meta shard is lost, keeps asking whether it still is. Until `shutdown`.
-    pub(crate) async fn watch_loss(&self, shutdown: &CancellationToken) {
+    pub(crate) async fn watch_meta_loss(&self, shutdown: &CancellationToken) {
         loop {
             tokio::select! {
                 () = shutdown.cancelled() => return,
-                () = tokio::time::sleep(AGE_MAX) => {}
+                () = tokio::time::sleep(CACHE_TTL) => {}
             }
             if self.had_lost_meta() {
                 self.has_lost_meta().await;
@@ -93,47 +93,47 @@ impl Cluster {
     }
 
     /// Whether there is such a node among those that answer; None if none does.
-    async fn find_node(&self, is_it: impl Fn(&wire::NodeStatusReply) -> bool) -> Option<bool> {
-        let asked = self.nodes.all().into_iter();
-        let asked = asked.map(|(node, channel)| look(self.way_to(node).unwrap_or(channel)));
-        let mut answers: FuturesUnordered<_> = asked.collect();
+    async fn find_node(&self, predicate: impl Fn(&wire::NodeStatusReply) -> bool) -> Option<bool> {
+        let probes = self.nodes.all().into_iter();
+        let probes = probes.map(|(node, channel)| probe(self.channel_to(node).unwrap_or(channel)));
+        let mut responses: FuturesUnordered<_> = probes.collect();
         let mut found = None;
-        while let Some(answer) = answers.next().await {
-            match answer {
-                HealthProbe::Silent => {}
+        while let Some(result) = responses.next().await {
+            match result {
+                HealthProbe::Unreachable => {}
                 // A node that does not tell is taken at its best.
-                HealthProbe::Tells(status) if status.as_deref().is_none_or(&is_it) => return Some(true),
-                HealthProbe::Tells(_) => found = Some(false),
+                HealthProbe::Responded(status) if status.as_deref().is_none_or(&predicate) => return Some(true),
+                HealthProbe::Responded(_) => found = Some(false),
             }
         }
         found
     }
 }
 
-async fn remembered<T: Copy>(known: &Mutex<Option<(Instant, T)>>, ask: impl Future<Output = T>) -> T {
+async fn cached<T: Copy>(cache: &Mutex<Option<(Instant, T)>>, compute: impl Future<Output = T>) -> T {
     // Held while it is asked: whoever comes meanwhile gets the same answer.
-    let mut known = known.lock().await;
-    if let Some((at, answer)) = *known
-        && at.elapsed() < AGE_MAX
+    let mut cache = cache.lock().await;
+    if let Some((at, result)) = *cache
+        && at.elapsed() < CACHE_TTL
     {
-        return answer;
+        return result;
     }
-    let answer = ask.await;
-    *known = Some((Instant::now(), answer));
-    answer
+    let result = compute.await;
+    *cache = Some((Instant::now(), result));
+    result
 }
 
 enum HealthProbe {
-    Silent,
-    Tells(Option<Box<wire::NodeStatusReply>>),
+    Unreachable,
+    Responded(Option<Box<wire::NodeStatusReply>>),
 }
 
-async fn look(channel: NodeChannel) -> HealthProbe {
+async fn probe(channel: NodeChannel) -> HealthProbe {
     let mut client = MetaServiceClient::new(channel);
-    let request = timed(wire::NodeStatusRequest {}, PATIENCE);
-    match tokio::time::timeout(PATIENCE, client.node_status(request)).await {
-        Ok(Ok(status)) => HealthProbe::Tells(Some(Box::new(status.into_inner()))),
-        Ok(Err(status)) if status.code() == tonic::Code::Unimplemented => HealthProbe::Tells(None),
-        Ok(Err(_)) | Err(_) => HealthProbe::Silent,
+    let request = timed(wire::NodeStatusRequest {}, PROBE_TIMEOUT);
+    match tokio::time::timeout(PROBE_TIMEOUT, client.node_status(request)).await {
+        Ok(Ok(status)) => HealthProbe::Responded(Some(Box::new(status.into_inner()))),
+        Ok(Err(status)) if status.code() == tonic::Code::Unimplemented => HealthProbe::Responded(None),
+        Ok(Err(_)) | Err(_) => HealthProbe::Unreachable,
     }
 }

@@ -182,7 +182,7 @@ impl Cluster {
         request: impl Fn(&CallContext, Duration) -> R + Sync,
     ) -> Result<R::Response, Fault> {
         let send = |channel, context: CallContext, left| request(&context, left).send(channel, context, left);
-        self.owner(caller, call, send).await
+        self.call_shard(caller, call, send).await
     }
 
     /// Opens a stream of the transfer service. A stream that has started is not retried.
@@ -192,7 +192,7 @@ impl Cluster {
         call: &Call,
         send: impl Fn(TransferServiceClient<NodeChannel>, CallContext, Duration) -> F + Sync,
     ) -> Result<R, Fault> {
-        self.owner(caller, call, |channel, context, left| {
+        self.call_shard(caller, call, |channel, context, left| {
             let client = TransferServiceClient::new(channel)
                 .max_decoding_message_size(RPC_BYTES_MAX)
                 .max_encoding_message_size(RPC_BYTES_MAX);

@@ -10,7 +10,7 @@ use waggle_proto::wire;
 use waggle_proto::wire::health_service_client::HealthServiceClient;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 
-use super::{ATTEMPTS_MAX, Cluster, META_DEADLINE, Next, NodeChannel, STATUS_TIME_MAX, backoff, timed};
+use super::{ATTEMPTS_MAX, Cluster, META_DEADLINE, NodeChannel, RetryDecision, STATUS_TIME_MAX, backoff, timed};
 use crate::fault::Fault;
 
 /// Least time for one node to answer: a handover takes up to two seconds.
@@ -46,7 +46,7 @@ impl Cluster {
                     format!("there is no shard {shard}; see `waggle shard list`"),
                 ));
             };
-            let through = self.detours.through(node);
+            let through = self.relays.relay_for(node);
             // Half of the time for each, so that somebody else is asked when one is silent.
             let patience = (left / 2).max(ATTEMPT_MIN).min(left);
             let answer = tokio::time::timeout(patience, send(channel, patience)).await;
@@ -54,14 +54,14 @@ impl Cluster {
                 Ok(Ok(response)) => return Ok(response.into_inner()),
                 Ok(Err(status)) => status,
                 Err(_) => {
-                    self.detours.suspect(node);
+                    self.relays.suspect(node);
                     self.forget_leader(shard, node);
                     continue;
                 }
             };
-            match self.heard((node, through), &status) {
-                Next::GiveUp(fault) | Next::GiveUpUndone(fault) => return Err(fault),
-                Next::Retry { pause, leader, .. } => {
+            match self.record_and_classify((node, through), &status) {
+                RetryDecision::Fail(fault) | RetryDecision::FailNotExecuted(fault) => return Err(fault),
+                RetryDecision::Retry { pause, leader, .. } => {
                     self.forget_leader(shard, node);
                     if let Some(leader) = leader {
                         self.remember_leader(shard, leader);

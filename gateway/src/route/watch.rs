@@ -57,7 +57,7 @@ impl Cluster {
         loop {
             match tokio::time::timeout(NO_NEWS_MAX, placements.next()).await {
                 Ok(Some(Ok(placement))) => {
-                    self.learn(placement);
+                    self.update_placement(placement);
                 }
                 Ok(Some(Err(status))) => return status.message().to_owned(),
                 Ok(None) => return "the stream has ended".to_owned(),

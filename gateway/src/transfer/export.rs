@@ -20,7 +20,7 @@ use super::description::{Description, Format, SecretsPolicy};
 use super::secrets::Screen;
 use crate::auth::Caller;
 use crate::fault::Fault;
-use crate::route::{Call, broken};
+use crate::route::{Call, stream_fault};
 use crate::state::App;
 
 /// What was written.
@@ -90,7 +90,7 @@ pub(crate) async fn open_selection(
         })
         .await?;
     let first = tokio::time::timeout_at(deadline, stream.message()).await;
-    let first = first.map_err(|_| too_long())?.map_err(|status| broken(&status))?;
+    let first = first.map_err(|_| too_long())?.map_err(|status| stream_fault(&status))?;
     let first = first.ok_or_else(cut)?;
     let head = first.head.unwrap_or_default();
     let read_at = head
@@ -147,7 +147,7 @@ impl Incoming {
             let page = match next {
                 Ok(Ok(Some(page))) => page,
                 Ok(Ok(None)) => return Err(cut()),
-                Ok(Err(status)) => return Err(broken(&status)),
+                Ok(Err(status)) => return Err(stream_fault(&status)),
                 Err(_) => return Err(too_long()),
             };
             self.take(page.records, page.last)?;
