@@ -1,5 +1,21 @@
-//! The way to the node that owns a tenant: tenant -> slot -> shard -> replica, with retries decided in one place, by
-//! error family. A retried call carries the same request id, so that it cannot happen twice.
+//! Routes a call to the node that serves its tenant, and retries it. The cached placement maps the tenant to a slot, the slot
+//! to a shard, and the shard to its replicas.
+//!
+//! Every attempt of a call carries the same request ID, which the shard uses as an idempotency key, so a retried write is
+//! applied at most once (I-10 in docs/develop/invariants.md). Retries end at the call's deadline or after `ATTEMPTS_MAX`
+//! attempts. Each attempt has four steps:
+//!
+//! 1. Choose a node (`choose`): the cached leader, or else the shard's replicas round-robin. A bounded-staleness read starts at
+//!    any voter, and a recall starts at the voter that `balancer` picks, if it picks one. Both fall back to the leader.
+//! 2. Send the request, through another node if the leader is not directly reachable (`relay`). While the response is overdue,
+//!    probe the replicas, and abandon the attempt if another node has become the leader.
+//! 3. On an error, classify it (`retry_policy`): fail the call, or retry it.
+//! 4. Before a retry, follow the node's leader hint, or else back off exponentially with jitter. Fetch the placement again if
+//!    the error suggests that it is stale.
+//!
+//! The loop tracks whether any attempt may have been executed. If a write then runs out of retries, the caller learns that the
+//! outcome is unknown, and gets the request ID with which a retry is safe. `meta` and `shards` have simpler loops that classify
+//! errors in the same way.
 
 mod balancer;
 mod choose;
@@ -46,22 +62,25 @@ pub(crate) use retry_policy::stream_fault;
 use retry_policy::{RetryDecision, backoff, classify, exhausted, is_from_node};
 pub(crate) use rpc::{MetaRpc, TenantRpc};
 
-/// Attempts of one call, first one included: some ten seconds of them while nobody leads.
+/// The most attempts per call, including the first. With backoff they last about ten seconds while a shard has no leader.
 const ATTEMPTS_MAX: usize = 40;
-/// Replicas that may fail to answer a bounded read before the call does.
+/// During this many initial attempts, a bounded read that finds a replica unavailable (503) is retried.
 const REPLICAS_TRIED_MAX: usize = 3;
-/// Hints in a row that are followed without a pause: more of them contradict each other.
+/// During this many initial attempts, a leader hint is followed without backoff. Needing more means that the hints contradict
+/// each other.
 const HINTS_MAX: usize = 6;
-/// How long a node may take to read a key from its own replica.
+/// Timeout for a request that a node serves from local state, such as reading a key from its own replica.
 const REPLICA_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long a node may take to report its status.
+/// Timeout for a node to report its status.
 pub(crate) const STATUS_TIME_MAX: Duration = Duration::from_secs(2);
-/// A credential is checked within this time or the request is refused as unavailable.
+/// Time limit of a call to the meta shard. A request whose credential cannot be checked within it is refused as unavailable.
 const META_DEADLINE: Duration = Duration::from_secs(5);
 
-/// One attempt of a call; whoever made it has the answer. Gives the entry of the shard's log that the answer rests on.
+/// One attempt of a call, with the response type erased: [`store_response`] stores the response itself. The future yields the
+/// applied index that the response reflects, if the node reported one.
 type Attempt<'a> = BoxFuture<'a, Result<Option<u64>, Status>>;
 
+/// Awaits `rpc`, moves its response into `response_slot`, and returns the applied index from the response metadata.
 async fn store_response<R>(
     rpc: impl Future<Output = Result<Response<R>, Status>>,
     response_slot: &Mutex<Option<R>>,
@@ -76,28 +95,29 @@ async fn store_response<R>(
     Ok(applied_index)
 }
 
-/// One call as the nodes see it.
+/// The parameters that all attempts of one call share.
 #[derive(Clone, Debug)]
 pub(crate) struct Call {
     pub(crate) request_id: String,
+    /// A hash of the operation and its arguments.
     pub(crate) fingerprint: u64,
     pub(crate) deadline: Instant,
-    /// Whether something changes: decides what an unknown outcome is called.
+    /// Whether the call changes data. Only then is an unknown outcome reported as such to the caller.
     pub(crate) writes: bool,
-    /// Any replica may answer, not only the leader.
+    /// A bounded-staleness read, which any replica may serve.
     pub(crate) bounded: bool,
     /// A linearizable recall, which a follower can serve too.
     pub(crate) is_recall: bool,
-    /// It came in at the endpoint for agents.
+    /// The call arrived at the endpoint for agents.
     pub(crate) is_agent: bool,
-    /// It named the project `.all`, which stands for no project and for the team alone.
+    /// The call named the project `.all`: its data belongs to no project, and is for the team and not for end users.
     pub(crate) is_for_team: bool,
-    /// What the answer of a write rests on, once there is one.
+    /// Set when a write succeeds: its shard and applied index, with which the caller can read its own write.
     pub(crate) write_point: Arc<Mutex<Option<wire::ReadPoint>>>,
 }
 
 impl Call {
-    /// One that only the leader answers.
+    /// Creates a call that only the leader may serve.
     pub(crate) fn new(request_id: String, fingerprint: u64, deadline: Instant, writes: bool) -> Self {
         Self {
             request_id,
@@ -113,23 +133,23 @@ impl Call {
     }
 }
 
-/// Placement, and a channel to each node.
+/// The gateway's client for the cluster: the cached placement, a channel to each node, and hints about leaders and node health.
 pub(crate) struct Cluster {
     nodes: Nodes,
     placement: ArcSwapOption<wire::Placement>,
-    /// Held while the placement is read: when the last reading began that brought one.
+    /// The start time of the last successful placement fetch. Locked during a fetch, so that only one runs at a time.
     refresh_started: tokio::sync::Mutex<Option<Instant>>,
-    /// Held while nodes are asked which cluster they belong to.
+    /// Held during cluster discovery, so that only one round runs at a time.
     discovery_lock: tokio::sync::Mutex<()>,
-    /// More than half of the nodes have said that they belong to it.
+    /// Whether a majority of the known nodes reported the cluster ID that this gateway uses.
     is_confirmed: AtomicBool,
-    /// The node that answered last, by shard. A hint only.
+    /// The presumed leader of each shard, from the last successful call or leader hint. It may be stale.
     leaders: RwLock<HashMap<u32, NodeId>>,
-    /// Counts questions that any node may answer, so that they go to all in turn.
+    /// Spreads the requests that any node may serve over the nodes.
     round_robin: AtomicUsize,
-    /// Nodes that left a question unanswered, and when.
+    /// When each node last failed to respond.
     unresponsive: RwLock<HashMap<NodeId, Instant>>,
-    /// Who was found to lead a shard whose calls are not answered.
+    /// The latest leader probe of each shard that has had overdue calls.
     leader_probes: RwLock<HashMap<u32, Arc<LeaderProbe>>>,
     reach: ReachabilityCache,
     relays: RelayRoutes,
@@ -154,7 +174,7 @@ impl Cluster {
         }
     }
 
-    /// Calls the owner of the caller's tenant, over a channel to it.
+    /// Calls the shard of the caller's tenant, with retries. `send` runs once per attempt, and receives the attempt's timeout.
     async fn call_shard<R, F>(
         &self,
         caller: &Caller,
@@ -173,7 +193,8 @@ impl Cluster {
         response_slot.into_inner().ok_or_else(Fault::internal)
     }
 
-    /// The attempts of [`Self::call_shard`], which keeps the answer: there are a hundred kinds of answers, and this is compiled once.
+    /// The retry loop of [`Self::call_shard`]. It is not generic, so it is compiled once and not for each of about a hundred
+    /// response types.
     async fn send_with_retries<'a>(
         &self,
         caller: &Caller,
@@ -181,9 +202,10 @@ impl Cluster {
         send: &'a (dyn Fn(NodeChannel, CallContext, Duration) -> Attempt<'a> + Sync),
     ) -> Result<(), Fault> {
         let mut placement = self.placement(call.deadline).await?;
+        // Once an attempt has an unknown outcome, no later failure proves that the call was not executed.
         let mut maybe_executed = false;
         let mut last_reason = String::new();
-        // A replica that could not read what another one may have whole.
+        // Set when a replica fails a read with 503, for example on corrupt data. Another replica may have an intact copy.
         let mut replica_unavailable = false;
         let mut recall = call
             .is_recall
@@ -231,7 +253,7 @@ impl Cluster {
                 is_agent: call.is_agent,
                 is_for_team: call.is_for_team,
             };
-            // Leaves the leader time to answer in its place.
+            // A balanced recall gets half of the time, so that the leader can still serve it if this replica does not.
             let remaining = if is_balanced { remaining / 2 } else { remaining };
             trace::attempt(shard, node);
             let timer = trace::time(Phase::Node);
@@ -273,7 +295,8 @@ impl Cluster {
                 }
             };
             drop(timer);
-            // Whatever kept the chosen replica from answering, the leader decides.
+            // The balancer's replica did not serve the recall. Unless the request itself is invalid, fall back to the leader
+            // without a pause.
             if let Some(recall) = recall.as_mut().filter(|_| is_balanced) {
                 match decision {
                     RetryDecision::Fail(fault) if fault.code == "validation_failed" => return Err(fault),
@@ -286,11 +309,13 @@ impl Cluster {
                 continue;
             }
             match decision {
-                // The leader may know more; what this replica cannot read, others may have.
+                // An arbitrary replica's error is not final: the leader may have newer data, and another replica may be able to
+                // read what this one cannot.
                 RetryDecision::Fail(fault) | RetryDecision::FailNotExecuted(fault) if to_any_replica => {
                     replica_unavailable |= fault.status == 503;
                 }
                 RetryDecision::Fail(fault) if call.bounded && attempt < REPLICAS_TRIED_MAX && fault.status == 503 => {}
+                // An earlier attempt may have applied the write, so report an unknown outcome instead of this error.
                 RetryDecision::FailNotExecuted(_) if call.writes && maybe_executed => break,
                 RetryDecision::Fail(fault) if call.writes && maybe_executed && fault.status == 503 => break,
                 RetryDecision::Fail(fault) | RetryDecision::FailNotExecuted(fault) => return Err(fault),
@@ -321,7 +346,8 @@ impl Cluster {
                     }
                     let _timer = trace::time(Phase::Backoff);
                     tokio::time::sleep(pause).await;
-                    // What was heard of meanwhile costs nothing; a wrong route is worth a question.
+                    // The cache may have been updated during the pause, and reading it is free. Fetch the placement only if the
+                    // route may be stale or the hinted leader is an unknown node.
                     let is_leader_unknown = leader.is_some_and(|leader| self.nodes.get(leader).is_none());
                     let latest = if refresh || is_leader_unknown {
                         self.refresh(call.deadline).await
@@ -339,7 +365,8 @@ impl Cluster {
         Err(exhausted(call, maybe_executed, &last_reason))
     }
 
-    /// What an error means. `asked` is the node and the one through which it was asked.
+    /// Records whether a failed attempt reached its node, and classifies the error. `route` is the node and the relay used, if
+    /// any.
     fn record_and_classify(&self, route: (NodeId, Option<NodeId>), status: &Status) -> RetryDecision {
         let (node, relay) = route;
         if is_from_node(status) {
@@ -350,7 +377,8 @@ impl Cluster {
         classify(status)
     }
 
-    /// What each node says of itself; None where one does not answer within `patience`.
+    /// Requests every node's status concurrently. The status is `None` for a node that fails or does not respond within
+    /// `timeout`.
     pub(crate) async fn statuses(&self, timeout: Duration) -> Vec<(NodeId, Option<wire::NodeStatusReply>)> {
         let requests = self
             .nodes
@@ -360,16 +388,17 @@ impl Cluster {
         futures::future::join_all(requests).await
     }
 
-    /// The placement as last read, if any.
+    /// The cached placement, if any.
     pub(crate) fn known_placement(&self) -> Option<Arc<wire::Placement>> {
         self.placement.load_full()
     }
 
-    /// The shard of a tenant, as far as it is known here.
+    /// The tenant's shard according to the cached placement.
     pub(crate) fn shard_of_tenant(&self, tenant: &TenantId) -> Option<u32> {
         shard_of(self.known_placement().as_deref()?, tenant).ok()
     }
 
+    /// Returns the cached placement, or fetches one if the cache is empty.
     pub(crate) async fn placement(&self, deadline: Instant) -> Result<Arc<wire::Placement>, Fault> {
         match self.placement.load_full() {
             Some(placement) => Ok(placement),
@@ -377,7 +406,8 @@ impl Cluster {
         }
     }
 
-    /// Reads the placement. Calls that want it at the same time, such as all of a slot that has moved, share one reading.
+    /// Fetches the placement from the meta shard. Concurrent callers, such as all calls to a slot that has moved, share a fetch
+    /// (single flight), provided that it started after they asked.
     async fn refresh(&self, deadline: Instant) -> Result<Arc<wire::Placement>, Fault> {
         let requested_at = Instant::now();
         let Ok(mut last_started) = tokio::time::timeout_at(deadline, self.refresh_started.lock()).await else {
@@ -403,14 +433,15 @@ impl Cluster {
         Ok(self.update_placement(received))
     }
 
-    /// Takes a placement if it is newer, and the ways to nodes that it names. Gives the newest.
+    /// Caches `received` and updates the node channels from it, unless it is older than the cached placement or belongs to
+    /// another cluster. Returns the placement to use.
     fn update_placement(&self, received: wire::Placement) -> Arc<wire::Placement> {
         let (ours, theirs) = (self.nodes.introduction.cluster(), cluster_id::cluster_of(&received));
         if ours.is_some() && ours != theirs {
             return self.placement.load_full().unwrap_or_else(|| Arc::new(received));
         }
         let received = Arc::new(received);
-        // A node that lags must not take us back.
+        // A lagging node must not roll the cached placement back.
         let newer = self
             .placement
             .load()
@@ -424,7 +455,7 @@ impl Cluster {
     }
 }
 
-/// A request that tells the node how long its answer is waited for.
+/// Wraps `message` in a request with a gRPC timeout, so that the node knows how long the gateway waits.
 pub(crate) fn timed<T>(message: T, remaining: Duration) -> Request<T> {
     let mut request = Request::new(message);
     request.set_timeout(remaining);

@@ -1,5 +1,8 @@
-//! Which node to ask: the leader where it is known, else replicas in turn; and whether the one that was asked is still the
-//! right one.
+//! Replica selection: picks the node for an attempt, and detects when an attempt in flight is waiting for the wrong node.
+//!
+//! A call goes to the cached leader, or round-robin over the replicas while no leader is known. The leader cache and the record
+//! of unresponsive nodes are only hints: a node that cannot serve a call refuses it, so a stale hint costs time but not
+//! correctness.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -18,20 +21,20 @@ use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use super::{Cluster, NodeChannel, timed};
 use crate::fault::Fault;
 
-/// A call that is not answered for this long makes us ask the other replicas whether its node leads at all.
+/// Once a call has waited this long, the gateway probes the replicas to check that its node is still the leader.
 const PROBE_AFTER: Duration = Duration::from_millis(1_000);
-/// How soon the replicas are asked again while none of them says that it leads.
+/// The interval between leader probes while no replica claims to be the leader.
 const LEADERLESS_PROBE_INTERVAL: Duration = Duration::from_millis(250);
-/// What the others have left once one node has answered: whoever stands still is not waited for.
+/// How long the remaining nodes get after the first response, so that a stalled node does not delay the result.
 const STRAGGLER_TIMEOUT: Duration = Duration::from_millis(250);
-/// For so long a node that left a question unanswered gets none that others can answer.
+/// How long a node that failed to respond is avoided for requests that other nodes can serve.
 const UNRESPONSIVE_FOR: Duration = Duration::from_secs(10);
 
-/// The leader that was found last, and when.
+/// The time of a shard's last leader probe, and the leader that it found, if any.
 pub(super) type LeaderProbe = tokio::sync::Mutex<Option<(Instant, Option<NodeId>)>>;
 
 impl Cluster {
-    /// The replica to ask: the leader if we know it, else the voters in turn.
+    /// Picks the cached leader, or else rotates through the shard's replicas by attempt number.
     pub(super) fn replica(
         &self,
         placement: &wire::Placement,
@@ -55,7 +58,7 @@ impl Cluster {
         reachable.get(attempt.checked_rem(reachable.len())?).cloned()
     }
 
-    /// Whether a node has left a question unanswered in the last moments.
+    /// Whether the node failed to respond within the last [`UNRESPONSIVE_FOR`].
     pub(super) fn was_unresponsive(&self, node: NodeId) -> bool {
         let unresponsive = self.unresponsive.read();
         unresponsive
@@ -63,7 +66,8 @@ impl Cluster {
             .is_some_and(|at| at.elapsed() < UNRESPONSIVE_FOR)
     }
 
-    /// Replicas in turn, for reads that need not be the newest.
+    /// Picks a voter round-robin for a bounded-staleness read. Unresponsive and relayed nodes are used only if there is no
+    /// other.
     pub(super) fn any_replica(&self, placement: &wire::Placement, shard: u32) -> Option<(NodeId, NodeChannel)> {
         let replicas = placement.shards.iter().find(|known| known.shard == shard)?;
         let voting = replicas
@@ -88,7 +92,7 @@ impl Cluster {
         reachable.get(at.checked_rem(reachable.len())?).cloned()
     }
 
-    /// The voters of a shard that respond, and are reached directly. None if the shard has only one.
+    /// The shard's voters that are responsive and directly reachable. Empty if the shard has a single replica.
     pub(super) fn responsive_voters(&self, placement: &wire::Placement, shard: u32) -> Vec<NodeId> {
         let known = placement.shards.iter().find(|known| known.shard == shard);
         let replicas = known
@@ -102,7 +106,7 @@ impl Cluster {
             .collect()
     }
 
-    /// Ends when a node no longer reports its status. One that is only slow keeps its call.
+    /// Completes when the node fails a status probe. A node that is only slow still passes the probes, so its call continues.
     pub(super) async fn stops_responding(&self, node: NodeId) {
         loop {
             tokio::time::sleep(PROBE_AFTER / 2).await;
@@ -113,7 +117,7 @@ impl Cluster {
         }
     }
 
-    /// The node to ask about the meta shard. Without a placement any node may know it.
+    /// Picks a replica of the meta shard. Without a placement, any node may host one, so all nodes are tried round-robin.
     pub(super) fn meta_replica(&self, attempt: usize) -> Option<(NodeId, NodeChannel)> {
         let placement = self.placement.load_full();
         let replica = placement
@@ -126,9 +130,10 @@ impl Cluster {
         })
     }
 
-    /// Ends when a call has not been answered for long and another node leads the shard in a later term: whoever was asked
-    /// may be cut off, or stand still, and its answer will never come. A node that was voted out and does not know it says
-    /// that it leads, too. Ends also when the node that was asked is found to be reached through another one only.
+    /// Completes when an overdue attempt at `target` should be abandoned, and returns the node to try next.
+    ///
+    /// That is the case when a probe finds another leader: `target` may be partitioned or stalled, and never respond. It is
+    /// also the case when `target` gets a new relay, and then `target` itself is returned.
     pub(super) async fn wait_for_reroute(&self, placement: &wire::Placement, shard: u32, target: NodeId) -> NodeId {
         let mut pause = PROBE_AFTER;
         let initial_relay = self.relays.relay_for(target);
@@ -136,7 +141,7 @@ impl Cluster {
             tokio::time::sleep(pause).await;
             self.relays.suspect(target);
             let cached = Arc::clone(self.leader_probes.write().entry(shard).or_default());
-            // Held while it is asked: of many calls that wait for the same node one asks for all.
+            // The lock is held during the probe, so that all calls waiting on this shard share one probe.
             let mut cached = cached.lock().await;
             let leader = match *cached {
                 Some((at, leader)) if at.elapsed() < probe_interval(leader) => leader,
@@ -160,7 +165,8 @@ impl Cluster {
         }
     }
 
-    /// Whoever says that it leads a shard, in the latest term of those that say so.
+    /// Asks the shard's replicas which of them is the leader. The claim with the highest term wins, because a deposed leader
+    /// may not know yet that it was replaced.
     async fn probe_leader(&self, placement: &wire::Placement, shard: u32) -> Option<NodeId> {
         let replicas = placement.shards.iter().find(|known| known.shard == shard);
         let channels = replicas
@@ -199,7 +205,8 @@ const fn probe_interval(leader: Option<NodeId>) -> Duration {
     }
 }
 
-/// Answers of nodes that are asked side by side: the first, and what comes within a moment after it.
+/// Runs `requests` concurrently, and returns the first response and those that arrive within [`STRAGGLER_TIMEOUT`] after it. A
+/// request that yields `None` does not count as a response.
 pub(super) async fn gather_responses<T>(requests: impl IntoIterator<Item = impl Future<Output = Option<T>>>) -> Vec<T> {
     let mut requests: FuturesUnordered<_> = requests.into_iter().collect();
     let mut responses = Vec::new();
@@ -213,7 +220,7 @@ pub(super) async fn gather_responses<T>(requests: impl IntoIterator<Item = impl 
             responses.extend(response);
         }
     };
-    // Those that are late are not needed.
+    // Later responses are not needed, so the timeout is not an error.
     let _ = tokio::time::timeout(STRAGGLER_TIMEOUT, stragglers).await;
     responses
 }
@@ -225,7 +232,7 @@ pub(super) async fn node_status(channel: NodeChannel, timeout: Duration) -> Opti
     reply.ok().and_then(Result::ok).map(Response::into_inner)
 }
 
-/// The shard of a tenant.
+/// The shard that the tenant is pinned to, or else the shard of the tenant's slot.
 pub(super) fn shard_of(placement: &wire::Placement, tenant: &TenantId) -> Result<u32, Fault> {
     let pin = placement.pins.iter().find(|pin| pin.tenant == tenant.as_str());
     pin.map(|pin| pin.shard)

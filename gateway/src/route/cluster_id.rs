@@ -1,5 +1,9 @@
-//! Which cluster a gateway serves. Nothing that it has says so, and a node that was made anew as a cluster of its own answers
-//! under its old address: the others must outvote it.
+//! Cluster discovery: determines the ID of the cluster that this gateway serves.
+//!
+//! The configuration lists seed nodes but no cluster ID, and a node that was reinitialised as a cluster of its own still
+//! responds at its old address. The gateway therefore asks every known node, and adopts the cluster that most responses name.
+//! The choice is provisional until a majority of the known nodes confirms it. This count is local to the gateway, and unrelated
+//! to Raft elections.
 
 use std::sync::atomic::Ordering;
 
@@ -12,20 +16,20 @@ use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use super::{Cluster, REPLICA_TIMEOUT, timed};
 
 impl Cluster {
-    /// Makes sure that a placement is known, if any node answers.
+    /// Runs discovery unless a placement is cached. If no node responds, the cache stays empty.
     pub(super) async fn find_cluster(&self, deadline: Instant) {
         if self.placement.load().is_some() {
             return;
         }
-        // Held while they are asked: all calls at the start wait for one round.
+        // The lock is held during discovery, so that concurrent calls at startup share one successful round.
         let _guard = self.discovery_lock.lock().await;
         if self.placement.load().is_none() {
             self.discover_cluster(deadline).await;
         }
     }
 
-    /// Asks again as long as the choice rests on too few answers: after a loss of power the wrong node may be the first to come
-    /// back.
+    /// Runs discovery again unless a majority has confirmed the choice. After a power failure, a stray node may be the first to
+    /// restart.
     pub(super) async fn confirm_cluster(&self, deadline: Instant) {
         if !self.is_confirmed.load(Ordering::Relaxed) {
             let _guard = self.discovery_lock.lock().await;
@@ -33,7 +37,7 @@ impl Cluster {
         }
     }
 
-    /// Whether the cluster that answers may not be the one that the seeds stand for.
+    /// Whether the chosen cluster is unconfirmed and may be a stray node's own, instead of the one that the seeds belong to.
     pub(crate) fn may_be_stray(&self) -> bool {
         let placement = self
             .known_placement()
@@ -41,7 +45,8 @@ impl Cluster {
         placement.is_some_and(|placement| may_be_stray(&placement, &self.nodes.seeds()))
     }
 
-    /// Tells the nodes where others have moved. If a majority moves at once, they cannot reach each other to record it.
+    /// Sends all nodes the new address of each node whose address differs from the placement. If a majority changes address at
+    /// once, the nodes cannot reach each other to commit the change.
     pub(super) async fn relay_addresses(&self) {
         let Some(placement) = self.known_placement().filter(|placement| placement.nodes.len() > 1) else {
             return;
@@ -68,10 +73,10 @@ impl Cluster {
         futures::future::join_all(requests).await;
     }
 
-    /// Takes the cluster that most of the nodes belong to which answer.
+    /// Asks every known node for its placement, and adopts the newest placement of the cluster that most responses name.
     async fn discover_cluster(&self, deadline: Instant) {
         let timeout = REPLICA_TIMEOUT.min(deadline.saturating_duration_since(Instant::now()));
-        // Whoever is of another cluster than we believe must answer, too.
+        // These channels send no cluster ID, so that the nodes of other clusters respond too.
         let nodes = self.nodes.all_unintroduced();
         let requests = nodes.iter().cloned().map(|channel| async move {
             let mut client = MetaServiceClient::new(channel);
@@ -98,6 +103,7 @@ impl Cluster {
         let has_majority = 2 * votes(&placements, chosen) > nodes.len();
         let (ours, cluster) = (self.nodes.introduction.cluster(), cluster_of(chosen));
         let is_ours_absent = !placements.iter().any(|placement| cluster_of(placement) == ours);
+        // The current cluster may just be down. If none of its nodes responded, only a majority can replace it.
         if ours.is_some() && ours != cluster && !has_majority && is_ours_absent {
             return;
         }
@@ -113,7 +119,7 @@ impl Cluster {
     }
 }
 
-/// None: it does not say.
+/// The placement's cluster ID, or `None` if it has no valid one.
 pub(super) fn cluster_of(placement: &wire::Placement) -> Option<ClusterId> {
     placement.cluster_id.as_slice().try_into().ok().map(ClusterId)
 }

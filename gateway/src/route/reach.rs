@@ -1,4 +1,8 @@
-//! What can be reached from here: whether any shard is served, and whether the meta shard is.
+//! Health probes: whether this gateway can reach a working shard, which shards have a quorum, and whether it can reach the meta
+//! shard's leader.
+//!
+//! Each check requests the status of all nodes. Its result is cached for [`CACHE_TTL`], and concurrent callers share one round
+//! of probes (single flight), so the load on the nodes does not grow with the number of callers.
 
 use std::time::Duration;
 
@@ -14,26 +18,27 @@ use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use super::quorum::Quorum;
 use super::{Cluster, NodeChannel, timed};
 
-/// How old an answer may be that is given again.
+/// How long the result of a check is reused.
 const CACHE_TTL: Duration = Duration::from_secs(1);
-/// How long the loss of the meta shard is believed. It is asked for again every second, so nobody waits for that.
+/// How long a finding that the meta leader is lost stays valid. A background task renews it every second, so that callers need
+/// not wait for a probe.
 const META_LOSS_TTL: Duration = Duration::from_secs(3);
-/// How long a node may take to show that it is there.
+/// Timeout for a node to report its status.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Answers that are remembered for a moment: health checks and failing credentials ask often.
+/// Recent results. Health checks and failing credential checks ask for them often.
 #[derive(Default)]
 pub(super) struct ReachabilityCache {
     any_shard: Mutex<Option<(Instant, bool)>>,
     meta_lost: Mutex<Option<(Instant, bool)>>,
     quorum: Mutex<Option<(Instant, Quorum)>>,
-    /// When it was last found to be lost.
+    /// When the latest check found the meta leader lost, or `None` if it did not.
     lost_at: parking_lot::Mutex<Option<Instant>>,
 }
 
 impl Cluster {
-    /// Whether any shard is served by a node that answers here. A node that is cut off from the others answers, too, and
-    /// can do nothing for anybody.
+    /// Whether a reachable node reports a shard with a live leader. A response alone is not enough: a node that is partitioned
+    /// from its peers responds, but cannot serve calls.
     pub(crate) async fn reaches_a_shard(&self) -> bool {
         cached(&self.reach.any_shard, async {
             let is_led = |status: &wire::NodeStatusReply| status.shards.iter().any(|shard| shard.is_led);
@@ -59,8 +64,8 @@ impl Cluster {
         .await
     }
 
-    /// Whether nodes answer, and none of them leads the meta shard: it has no leader, or one that cannot be reached from here. In
-    /// the second case the others hear of every change, and can tell.
+    /// Whether some nodes respond but none of them is the meta shard's leader. Either the shard has no leader, or this gateway
+    /// cannot reach it. In the second case the followers still receive every change, and can serve lookups.
     pub(crate) async fn has_lost_meta(&self) -> bool {
         cached(&self.reach.meta_lost, async {
             let is_led = |status: &wire::NodeStatusReply| {
@@ -74,12 +79,12 @@ impl Cluster {
         .await
     }
 
-    /// What [`Self::has_lost_meta`] found in the last moments, without asking.
+    /// Whether [`Self::has_lost_meta`] found the leader lost within the last [`META_LOSS_TTL`]. It sends no probe.
     pub(crate) fn had_lost_meta(&self) -> bool {
         self.reach.lost_at.lock().is_some_and(|at| at.elapsed() < META_LOSS_TTL)
     }
 
-    /// While the meta shard is lost, keeps asking whether it still is. Until `shutdown`.
+    /// Repeats the check for as long as the meta leader is lost. Runs until `shutdown`.
     pub(crate) async fn watch_meta_loss(&self, shutdown: &CancellationToken) {
         loop {
             tokio::select! {
@@ -92,7 +97,7 @@ impl Cluster {
         }
     }
 
-    /// Whether there is such a node among those that answer; None if none does.
+    /// Whether the status of any responding node satisfies `predicate`, or `None` if no node responds.
     async fn find_node(&self, predicate: impl Fn(&wire::NodeStatusReply) -> bool) -> Option<bool> {
         let probes = self.nodes.all().into_iter();
         let probes = probes.map(|(node, channel)| probe(self.channel_to(node).unwrap_or(channel)));
@@ -101,7 +106,7 @@ impl Cluster {
         while let Some(result) = responses.next().await {
             match result {
                 HealthProbe::Unreachable => {}
-                // A node that does not tell is taken at its best.
+                // A node that does not implement the status RPC is assumed to match.
                 HealthProbe::Responded(status) if status.as_deref().is_none_or(&predicate) => return Some(true),
                 HealthProbe::Responded(_) => found = Some(false),
             }
@@ -111,7 +116,7 @@ impl Cluster {
 }
 
 async fn cached<T: Copy>(cache: &Mutex<Option<(Instant, T)>>, compute: impl Future<Output = T>) -> T {
-    // Held while it is asked: whoever comes meanwhile gets the same answer.
+    // The lock is held during `compute`, so that concurrent callers share its result.
     let mut cache = cache.lock().await;
     if let Some((at, result)) = *cache
         && at.elapsed() < CACHE_TTL
@@ -125,6 +130,7 @@ async fn cached<T: Copy>(cache: &Mutex<Option<(Instant, T)>>, compute: impl Futu
 
 enum HealthProbe {
     Unreachable,
+    /// `None` if the node does not implement the status RPC.
     Responded(Option<Box<wire::NodeStatusReply>>),
 }
 

@@ -1,5 +1,8 @@
-//! Nodes that cannot be reached from here although others reach them. What is meant for such a node goes through another one,
-//! until the direct way works again.
+//! Relays calls around a partial network partition, in which the gateway cannot reach a leader that other nodes still follow.
+//!
+//! A node that fails to respond becomes a suspect, which a background task probes. A suspect gets a relay only after
+//! [`RELAY_AFTER`], and only if another node still follows it. That follower forwards its calls until the direct route works
+//! again or the relay fails.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -15,39 +18,40 @@ use waggle_proto::wire;
 use super::choose::node_status;
 use super::{Cluster, NodeChannel};
 
-/// A node that has not answered here for so long and still leads, as another one says, is well: if it were not, the others would
-/// have elected somebody by now.
+/// If a node has been unreachable for this long and another node still follows it, the fault is in the route. Had the node
+/// failed, its followers would have elected a new leader within this time.
 const RELAY_AFTER: Duration = Duration::from_millis(2_500);
-/// How often nodes that did not answer are looked at.
+/// The interval between probes of the suspects.
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);
-/// How long a node may take to say how it stands.
+/// Timeout for a node to report its status.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// What is known of a node that did not answer.
+/// A node that failed to respond on its direct route.
 struct Suspect {
     since: Instant,
-    /// Who passes calls on to it.
+    /// The node that forwards calls to it.
     relay: Option<NodeId>,
 }
 
-/// Nodes that did not answer when they were asked last.
+/// The suspects and their relays.
 #[derive(Default)]
 pub(super) struct RelayRoutes(RwLock<HashMap<NodeId, Suspect>>);
 
 impl RelayRoutes {
-    /// The node through which another one is asked, if that is necessary.
+    /// The node that relays calls to `node`, if it has a relay.
     pub(super) fn relay_for(&self, node: NodeId) -> Option<NodeId> {
         self.0.read().get(&node).and_then(|suspect| suspect.relay)
     }
 
-    /// A node has not answered yet, or was not reached: it is looked at from now on.
+    /// Starts probing a node that is unreachable or whose response is overdue. An existing suspect keeps its start time.
     pub(super) fn suspect(&self, node: NodeId) {
         let since = Instant::now();
         let mut suspects = self.0.write();
         suspects.entry(node).or_insert(Suspect { since, relay: None });
     }
 
-    /// A node was not reached on this detour, or on its direct way.
+    /// Records that `node` was not reached through `relay`, or directly if that is `None`. Its relay is dropped only if that is
+    /// the route that failed.
     pub(super) fn record_failure(&self, node: NodeId, relay: Option<NodeId>) {
         self.suspect(node);
         if let Some(suspect) = self.0.write().get_mut(&node)
@@ -58,9 +62,10 @@ impl RelayRoutes {
         }
     }
 
-    /// A node has answered, on whichever way it was asked.
+    /// Records a response on either route. A relayed node stays a suspect, because the response does not show that the direct
+    /// route works.
     pub(super) fn record_response(&self, node: NodeId) {
-        // Nearly always there are none, and every call comes by here.
+        // Every call passes through here and there is rarely a suspect, so check under the read lock first.
         if self.0.read().get(&node).is_some_and(|suspect| suspect.relay.is_none()) {
             self.0.write().remove(&node);
         }
@@ -73,7 +78,7 @@ impl RelayRoutes {
         }
     }
 
-    /// A node does not answer here, and another one hears it lead.
+    /// Makes `follower` the relay for `node`, if `node` has none and has been a suspect for [`RELAY_AFTER`].
     fn offer_relay(&self, node: NodeId, follower: NodeId) {
         if let Some(suspect) = self.0.write().get_mut(&node)
             && suspect.relay.is_none()
@@ -90,7 +95,7 @@ impl RelayRoutes {
 }
 
 impl Cluster {
-    /// The way to a node, which may lead through another one.
+    /// A channel to the node, through its relay if it has one.
     pub(super) fn channel_to(&self, node: NodeId) -> Option<NodeChannel> {
         match self.relays.relay_for(node) {
             Some(relay) => self.nodes.through(relay, node),
@@ -98,12 +103,12 @@ impl Cluster {
         }
     }
 
-    /// The node through which another one is asked, if that is necessary.
+    /// The node that relays calls to `node`, if it has a relay.
     pub(crate) fn relay_for(&self, node: NodeId) -> Option<NodeId> {
         self.relays.relay_for(node)
     }
 
-    /// Looks at nodes that did not answer, and for ways to them. Until `shutdown`.
+    /// Probes the suspects and updates their relays until `shutdown`.
     pub(crate) async fn watch_relays(&self, shutdown: &CancellationToken) {
         loop {
             tokio::select! {
@@ -135,7 +140,7 @@ impl Cluster {
         }
     }
 
-    /// Another node that follows this one in some shard.
+    /// Finds a node that follows `leader` in some shard and has had recent contact with it.
     async fn find_follower(&self, leader: NodeId) -> Option<NodeId> {
         let others = self.nodes.all().into_iter().filter(|(node, _)| *node != leader);
         let mut requests: FuturesUnordered<_> = others

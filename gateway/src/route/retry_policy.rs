@@ -1,4 +1,9 @@
-//! What a failed attempt means: give up, or try again here or elsewhere. Decided by the family of the error alone.
+//! The retry policy: classifies the error of a failed attempt, and computes exponential backoff with jitter.
+//!
+//! Classification depends only on the error, never on the operation. A node's own errors carry an `ErrorDetail`, whose family
+//! decides: `Rejected` and `Halted` fail the call, `Unknown` is retried, and `NotExecuted` is retried unless the node asks for
+//! a long wait. Other errors are classified by their gRPC code. An attempt counts as not executed only if the error shows that;
+//! a broken connection or a timeout leaves its outcome unknown.
 
 use std::time::Duration;
 
@@ -12,34 +17,40 @@ use super::Call;
 use crate::fault::Fault;
 
 const PAUSE_MIN: Duration = Duration::from_millis(15);
-/// Between two attempts during an election, so that its end is noticed soon.
+/// Caps the backoff while an election may be running, so that the gateway finds the new leader quickly.
 const ELECTION_PAUSE: Duration = Duration::from_millis(120);
-/// So many attempts take three seconds, longer than an election: afterwards it is something else.
+/// This many attempts take about three seconds, longer than an election. Later failures have another cause, and get
+/// [`PAUSE_MAX`].
 const ELECTION_ATTEMPTS: usize = 26;
 const PAUSE_MAX: Duration = Duration::from_millis(500);
-/// A node that asks for more patience than this, such as one with a full disk, is believed: the caller waits, not we.
+/// If a node asks for a longer wait than this, for example with a full disk, the gateway does not retry. It passes the delay on
+/// to the caller.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(5);
 /// What to do after a failed attempt.
 pub(super) enum RetryDecision {
+    /// The error is not retryable.
     Fail(Fault),
-    /// This attempt did nothing, and the caller is to come back later. An earlier attempt may have done it.
+    /// The node did not execute this attempt, and the caller should retry later. An earlier attempt may have been executed.
     FailNotExecuted(Fault),
-    /// Elsewhere, or here again after the pause.
+    /// Retry, on this node or another.
     Retry {
+        /// The minimum wait before the next attempt.
         pause: Duration,
+        /// Whether to fetch the placement first.
         refresh: bool,
+        /// The attempt certainly had no effect. If false, it may have been executed in full or in part.
         not_executed: bool,
-        /// Who leads, if the node said so.
+        /// The leader hint, if there is one.
         leader: Option<NodeId>,
-        /// It was the right node at the wrong moment.
+        /// The node is the right one but cannot serve the call yet, so it stays the cached leader.
         same_node: bool,
-        /// What our caller would want to know if this was the last attempt; empty if it is about the way there.
+        /// The message for the caller if the retries run out. Empty for routing and transport errors.
         reason: String,
     },
 }
 
 impl RetryDecision {
-    /// Nothing was done, and somebody may have an answer in a moment.
+    /// The decision for an attempt that got no response in time: its outcome is unknown, and another node may respond shortly.
     pub(super) const fn retry_soon() -> Self {
         Self::Retry {
             pause: PAUSE_MIN,
@@ -52,23 +63,23 @@ impl RetryDecision {
     }
 }
 
-/// Whether a node has said this itself; else it comes from the way there.
+/// Whether a node produced this error, as opposed to the transport.
 pub(super) fn is_from_node(status: &Status) -> bool {
     ErrorDetail::decode(status.details()).is_ok_and(|detail| !detail.code.is_empty())
 }
 
-/// The pause after an attempt, a quarter more or less: calls that failed together do not come back together.
+/// The backoff after an attempt, with 25% jitter either way so that calls that failed together do not retry together.
 pub(super) fn backoff(attempt: usize) -> Duration {
     let pause = match attempt {
         0..ELECTION_ATTEMPTS => PAUSE_MIN.saturating_mul(1 << attempt.min(6)).min(ELECTION_PAUSE),
         _ => PAUSE_MAX,
     };
-    // Without randomness, which no system that we run on lacks, all pauses are equal.
+    // Every supported system has a source of randomness. If it fails, the only loss is the jitter.
     let jitter = getrandom::u32().unwrap_or(u32::MAX / 2) % 513;
     pause.saturating_mul(768 + jitter) / 1024
 }
 
-/// A failure in the middle of a stream, as our caller is told.
+/// Converts an error in the middle of a stream, which the gateway does not retry, into the error for the caller.
 pub(crate) fn stream_fault(status: &Status) -> Fault {
     match classify(status) {
         RetryDecision::Fail(fault) | RetryDecision::FailNotExecuted(fault) => fault,
@@ -122,7 +133,7 @@ fn classify_detail(detail: &ErrorDetail) -> RetryDecision {
     }
 }
 
-/// What the node says, as our caller is told.
+/// Converts a node's error into the error for the caller.
 fn fault_from_detail(detail: &ErrorDetail) -> Fault {
     if crate::error_codes::find(&detail.code).is_none() {
         tracing::error!(code = detail.code, "a node returned an unknown error code");
@@ -137,10 +148,10 @@ fn fault_from_detail(detail: &ErrorDetail) -> Fault {
     fault
 }
 
-/// A status without our details comes from the transport, or from a node that failed badly.
+/// Classifies a status without an `ErrorDetail`. It comes from the transport, or from a node that failed unexpectedly.
 fn classify_grpc_code(status: &Status) -> RetryDecision {
     match status.code() {
-        // Nobody has heard of the call.
+        // No connection was established, so no node received the request.
         Code::Unavailable if never_connected(status) => RetryDecision::Retry {
             pause: PAUSE_MIN,
             refresh: false,
@@ -149,8 +160,8 @@ fn classify_grpc_code(status: &Status) -> RetryDecision {
             same_node: false,
             reason: String::new(),
         },
-        // Also a connection that broke, or a stream that was reset, while the node was at it: our own refusals all carry
-        // details.
+        // A node's own refusals all carry details, so the connection may have broken, or the stream been reset, while the node
+        // was executing the call.
         Code::Unavailable | Code::Unknown | Code::Cancelled | Code::Aborted | Code::Internal => RetryDecision::Retry {
             pause: PAUSE_MIN,
             refresh: false,
@@ -187,8 +198,10 @@ fn never_connected(status: &Status) -> bool {
     std::iter::successors(first, |error| error.source()).any(|error| error.is::<tonic::ConnectError>())
 }
 
-/// After the last attempt; `why` is what a node said last, if it was worth telling. Whoever repeats a write that may have happened needs the id under which it ran: with another one it
-/// happens twice.
+/// The error for a call that ran out of attempts or time. `reason` is the last message from a node that is useful to the
+/// caller, or empty.
+///
+/// If a write may have been executed, the error includes its request ID, because a retry under another ID could apply it twice.
 pub(super) fn exhausted(call: &Call, maybe_executed: bool, reason: &str) -> Fault {
     let retry_after = Duration::from_secs(1);
     if call.writes && maybe_executed {
@@ -253,7 +266,7 @@ mod tests {
             matches!(classify(&refused), RetryDecision::Retry { not_executed: true, .. }),
             "{refused:?}"
         );
-        // One that was lost on the way is another matter.
+        // A request that was lost in flight may have been executed.
         let lost = Status::unavailable("connection reset");
         assert!(matches!(
             classify(&lost),
