@@ -346,7 +346,7 @@ impl Call {
     /// Proposes a command that frees data: deletions work on a full disk, too.
     pub(crate) async fn propose_always(&self, command: Command) -> Result<Written, CallError> {
         // What is proposed stays in memory until it is on the disk, also when its caller has given up.
-        if self.engine.shard(self.shard)?.leads() && leader_eligibility::stands_still(&self.engine) {
+        if self.engine.shard(self.shard)?.leads() && leader_eligibility::is_disk_stalled(&self.engine) {
             return Err(CallError::unavailable(
                 "the shard leader's disk is stalled; the write was not applied and is safe to retry",
                 STANDS_STILL_RETRY_AFTER,

@@ -185,13 +185,13 @@ impl Node {
         let Started {
             engine,
             observer,
-            keeper,
+            reconciler,
             streams,
         } = start::start(options, clock).await?;
         let node = Self {
             site: Site::new(Arc::clone(&engine), streams.clone(), port_file),
             jobs: Jobs::new(Arc::clone(&engine)),
-            incoming: Arc::clone(&keeper.incoming),
+            incoming: Arc::clone(&reconciler.incoming),
             engine,
             files,
             streams,
@@ -203,7 +203,7 @@ impl Node {
         };
         let (jobs, engine) = (&node.jobs, || Arc::clone(&node.engine));
         let (incoming, scrubs) = (|| Arc::clone(&node.incoming), || Arc::clone(&node.scrubs));
-        keeper.start_jobs(jobs);
+        reconciler.start_jobs(jobs);
         if !runs_jobs {
             return Ok(node);
         }
@@ -304,7 +304,7 @@ impl Node {
     }
 
     async fn hand_all_over(&self) -> usize {
-        let stayed = cluster::hand_over_all(&self.engine).await;
+        let stayed = cluster::transfer_all_for_shutdown(&self.engine).await;
         // Only the new leaders know it, and nothing of theirs arrives once streams have ended: a call would hang until its
         // gateway loses patience.
         let in_doubt = || {

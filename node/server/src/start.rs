@@ -48,7 +48,7 @@ const ALONE_READY_MAX: Duration = Duration::from_secs(60);
 pub(crate) struct Started {
     pub(crate) engine: Arc<Engine>,
     pub(crate) observer: Arc<IndexObserver>,
-    pub(crate) keeper: Reconciler,
+    pub(crate) reconciler: Reconciler,
     pub(crate) streams: Tasks,
 }
 
@@ -103,7 +103,7 @@ async fn open(
         placement_file(&options.cluster_dir),
     ));
     known
-        .keep(&placement)
+        .persist(&placement)
         .map_err(|error| StartError::Cluster(error.to_string()))?;
     let peers = Arc::new(Peers::new(node, Arc::clone(&options.dial)));
     peers.look_up_in(Arc::clone(&known));
@@ -202,14 +202,14 @@ async fn open(
         outgrown: CancellationToken::new(),
     });
     wire.engine.get_or_init(|| Arc::downgrade(&engine));
-    let keeper = Reconciler {
+    let reconciler = Reconciler {
         engine: Arc::clone(&engine),
         ports,
         hosted,
         store_dir: store_dir.to_owned(),
         incoming: Arc::new(Incoming::new(options.cluster_dir.join("incoming"))),
         led_since: Mutex::default(),
-        not_before: Mutex::default(),
+        start_retry_at: Mutex::default(),
         address: options.address,
         zone: options.zone,
         weight: options.weight,
@@ -217,7 +217,7 @@ async fn open(
     Ok(Started {
         engine,
         observer,
-        keeper,
+        reconciler,
         streams,
     })
 }

@@ -112,7 +112,7 @@ impl Reconciler {
         }
         if state.is_catching_up.load(Ordering::Relaxed) && has_caught_up(engine, placement) {
             let this = Arc::clone(self);
-            self.on_disk(move || {
+            self.run_blocking(move || {
                 Database::remove_set_aside(&this.store_dir).map_err(|error| error.to_string())?;
                 this.engine.in_place.is_catching_up.store(false, Ordering::Relaxed);
                 tracing::info!("the repair in place is complete");
@@ -154,13 +154,13 @@ impl Reconciler {
         for (shard, entry) in gone {
             if engine.shards.remove(shard, STOP_TIME_MAX).await.is_ok() && !entry.joining {
                 let this = Arc::clone(self);
-                self.on_disk(move || this.hosted.leaves(shard).map_err(|error| error.to_string()))
+                self.run_blocking(move || this.hosted.leaves(shard).map_err(|error| error.to_string()))
                     .await;
             }
         }
         if step == Step::Discard {
             let this = Arc::clone(self);
-            self.on_disk(move || {
+            self.run_blocking(move || {
                 Database::remove_set_aside(&this.store_dir).map_err(|error| error.to_string())?;
                 this.engine.in_place.order_discard(this.engine.clock.wall())?;
                 this.engine.in_place.restart.cancel();

@@ -14,40 +14,40 @@ use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use waggle_shard::{Follower, Member, Role, ShardHandle, Status};
 
-use super::leader_transfer::{READY_TIME_MAX, hand_over};
+use super::leader_transfer::{PREPARE_TIMEOUT, transfer_leadership};
 use crate::engine::repair::LAG_MAX;
 use crate::engine::{Engine, leader_eligibility};
 
 /// Shards that are looked after at the same time.
-const AT_ONCE: usize = 16;
+const CONCURRENCY: usize = 16;
 /// Longest time of one step.
-const STEP_TIME_MAX: Duration = Duration::from_secs(10);
+const STEP_TIMEOUT: Duration = Duration::from_secs(10);
 /// A follower that acknowledged nothing for this long is not given an office.
-const SILENT_MAX: Duration = Duration::from_millis(1_000);
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(1_000);
 /// How long a node that stops waits for others to say whether they would lead.
-const HEIR_PATIENCE: Duration = Duration::from_millis(300);
+const SHUTDOWN_STATUS_TIMEOUT: Duration = Duration::from_millis(300);
 /// Voters that a node which stops tries to hand a shard to.
-const HEIRS_MAX: usize = 2;
+const SHUTDOWN_ATTEMPTS_MAX: usize = 2;
 /// How long a node that stops serves on while others read its indexes. In a rolling restart those have just been restarted, too, and
 /// have none: without this time all writes of a large tenant wait for its index.
-const LEAVE_READY_MAX: Duration = Duration::from_secs(8);
+const SHUTDOWN_PREPARE_TIMEOUT: Duration = Duration::from_secs(8);
 /// How often, and when, a node that stops looks for shards that it still leads: others may have given it one meanwhile.
-const LATE_LOOKS: usize = 2;
-const LATE_LOOK_AFTER: Duration = Duration::from_millis(25);
+const SHUTDOWN_RECHECKS: usize = 2;
+const SHUTDOWN_RECHECK_DELAY: Duration = Duration::from_millis(25);
 /// Longest time of a handover.
-pub(crate) const HAND_OVER_TIME_MAX: Duration = Duration::from_secs(2);
+pub(crate) const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Works on every shard that this node leads, and gives what their memberships are now.
-pub(crate) async fn tend(engine: &Arc<Engine>, placement: &Arc<Placement>) -> Vec<Membership> {
+pub(crate) async fn reconcile_membership(engine: &Arc<Engine>, placement: &Arc<Placement>) -> Vec<Membership> {
     stream::iter(engine.shards.handles())
-        .map(|handle| tend_one(engine, handle, Arc::clone(placement)))
-        .buffer_unordered(AT_ONCE)
+        .map(|handle| reconcile_shard(engine, handle, Arc::clone(placement)))
+        .buffer_unordered(CONCURRENCY)
         .filter_map(std::future::ready)
         .collect()
         .await
 }
 
-async fn tend_one(engine: &Engine, handle: ShardHandle, placement: Arc<Placement>) -> Option<Membership> {
+async fn reconcile_shard(engine: &Engine, handle: ShardHandle, placement: Arc<Placement>) -> Option<Membership> {
     let status = handle.status();
     if status.role != Role::Leader {
         return None;
@@ -55,7 +55,7 @@ async fn tend_one(engine: &Engine, handle: ShardHandle, placement: Arc<Placement
     let followers = handle.followers();
     let caught_up: Vec<u64> = followers
         .iter()
-        .filter(|(_, follower)| has_the_log(&status, follower))
+        .filter(|(_, follower)| is_caught_up(&status, follower))
         .map(|(replica, _)| *replica)
         .collect();
     let members: Vec<u64> = status.members.keys().copied().collect();
@@ -77,13 +77,13 @@ async fn tend_one(engine: &Engine, handle: ShardHandle, placement: Arc<Placement
     };
     tracing::info!(%shard, ?step, "change the membership");
     // So that followers are heard: what they last acknowledged may be long ago.
-    let _ = handle.wake(STEP_TIME_MAX).await;
+    let _ = handle.wake(STEP_TIMEOUT).await;
     let outcome = match step {
         Step::AddLearner(replica) => {
             let address = placement.node(replica.node).map_or("", |node| node.address.as_str());
             let member = Member::new(replica.node, address);
             handle
-                .add_learner(replica.id, member, STEP_TIME_MAX)
+                .add_learner(replica.id, member, STEP_TIMEOUT)
                 .await
                 .map_err(|error| error.to_string())
         }
@@ -94,21 +94,21 @@ async fn tend_one(engine: &Engine, handle: ShardHandle, placement: Arc<Placement
         Step::SetVoters(voters) => {
             let voters: BTreeSet<u64> = voters.into_iter().collect();
             handle
-                .set_voters(voters, STEP_TIME_MAX)
+                .set_voters(voters, STEP_TIMEOUT)
                 .await
                 .map_err(|error| error.to_string())
         }
-        Step::HandOver(heirs) => match best_of(&handle, &heirs) {
-            Some(heir) => hand_over(engine, &handle, heir, ready_by(), HAND_OVER_TIME_MAX)
+        Step::HandOver(targets) => match best_target(&handle, &targets) {
+            Some(target) => transfer_leadership(engine, &handle, target, ready_by(), TRANSFER_TIMEOUT)
                 .await
                 .map(|_| ())
                 .map_err(|error| error.to_string()),
             None => Err("no eligible leader is reachable".to_owned()),
         },
-        Step::Remove(over) => {
-            let over: BTreeSet<u64> = over.into_iter().collect();
+        Step::Remove(learners) => {
+            let learners: BTreeSet<u64> = learners.into_iter().collect();
             handle
-                .remove_learners(over, STEP_TIME_MAX)
+                .remove_learners(learners, STEP_TIMEOUT)
                 .await
                 .map_err(|error| error.to_string())
         }
@@ -121,10 +121,10 @@ async fn tend_one(engine: &Engine, handle: ShardHandle, placement: Arc<Placement
 }
 
 fn ready_by() -> Instant {
-    Instant::now() + READY_TIME_MAX
+    Instant::now() + PREPARE_TIMEOUT
 }
 
-fn has_the_log(status: &Status, follower: &Follower) -> bool {
+fn is_caught_up(status: &Status, follower: &Follower) -> bool {
     let last = status.last_index.unwrap_or(0);
     follower.matched.is_some_and(|matched| matched + LAG_MAX >= last)
 }
@@ -134,23 +134,23 @@ fn could_commit(handle: &ShardHandle, voters: &[u64]) -> bool {
     let (status, followers) = (handle.status(), handle.followers());
     let ready = voters.iter().filter(|replica| {
         let follower = followers.get(replica);
-        **replica == status.replica || follower.is_some_and(|it| answers(it) && has_the_log(&status, it))
+        **replica == status.replica || follower.is_some_and(|it| is_responsive(it) && is_caught_up(&status, it))
     });
     2 * ready.count() > voters.len()
 }
 
-pub(super) fn answers(follower: &Follower) -> bool {
-    follower.heard_ago.is_some_and(|ago| ago < SILENT_MAX)
+pub(super) fn is_responsive(follower: &Follower) -> bool {
+    follower.heard_ago.is_some_and(|ago| ago < RESPONSE_TIMEOUT)
 }
 
 /// Of these, the replica that answers and has most of the log. One that does not answer would leave the shard without a
 /// leader until an election.
-pub(crate) fn best_of(handle: &ShardHandle, among: &[u64]) -> Option<u64> {
+pub(crate) fn best_target(handle: &ShardHandle, among: &[u64]) -> Option<u64> {
     let followers = handle.followers();
     among
         .iter()
         .filter_map(|replica| followers.get(replica).map(|follower| (*replica, *follower)))
-        .filter(|(_, follower)| answers(follower))
+        .filter(|(_, follower)| is_responsive(follower))
         .max_by_key(|(_, follower)| follower.matched)
         .map(|(replica, _)| replica)
 }
@@ -159,7 +159,7 @@ pub(crate) fn best_of(handle: &ShardHandle, among: &[u64]) -> Option<u64> {
 struct TransferTargets<'a> {
     engine: &'a Engine,
     placement: &'a Placement,
-    known: BTreeMap<NodeId, bool>,
+    cache: BTreeMap<NodeId, bool>,
 }
 
 impl<'a> TransferTargets<'a> {
@@ -167,99 +167,99 @@ impl<'a> TransferTargets<'a> {
         Self {
             engine,
             placement,
-            known: BTreeMap::new(),
+            cache: BTreeMap::new(),
         }
     }
 
-    async fn takes(&mut self, node: NodeId) -> bool {
-        if let Some(takes) = self.known.get(&node) {
-            return *takes;
+    async fn is_eligible(&mut self, node: NodeId) -> bool {
+        if let Some(is_eligible) = self.cache.get(&node) {
+            return *is_eligible;
         }
-        let takes = self.ask(node).await;
-        self.known.insert(node, takes);
-        takes
+        let is_eligible = self.query(node).await;
+        self.cache.insert(node, is_eligible);
+        is_eligible
     }
 
-    async fn ask(&self, node: NodeId) -> bool {
-        would_lead(self.engine, self.placement, node, SILENT_MAX).await
+    async fn query(&self, node: NodeId) -> bool {
+        query_eligibility(self.engine, self.placement, node, RESPONSE_TIMEOUT).await
     }
 }
 
-async fn would_lead(engine: &Engine, placement: &Placement, node: NodeId, patience: Duration) -> bool {
+async fn query_eligibility(engine: &Engine, placement: &Placement, node: NodeId, timeout: Duration) -> bool {
     let fallback = placement.node(node).map_or("", |info| info.address.as_str());
     let Ok(channel) = engine.peers.channel(node, fallback) else {
         return false;
     };
     let mut client = MetaServiceClient::new(channel);
-    let asked = tokio::time::timeout(patience, client.node_status(wire::NodeStatusRequest {})).await;
-    matches!(asked, Ok(Ok(status)) if !status.get_ref().unfit_to_lead)
+    let response = tokio::time::timeout(timeout, client.node_status(wire::NodeStatusRequest {})).await;
+    matches!(response, Ok(Ok(status)) if !status.get_ref().unfit_to_lead)
 }
 
 /// Hands over what this node leads, at most `most` shards, to whoever is better off: because its disk is full or stands
 /// still, or because it is being drained. A shard stays where no other node would take it. Gives how many were handed
 /// over.
-pub(crate) async fn give_away(engine: &Arc<Engine>, placement: &Placement, most: usize) -> usize {
-    let stands_still = leader_eligibility::stands_still(engine);
-    let mut heirs = TransferTargets::new(engine, placement);
-    let mut handed: Vec<(ShardHandle, u64)> = Vec::new();
-    let mut is_urgent = stands_still;
+pub(crate) async fn shed_leadership(engine: &Arc<Engine>, placement: &Placement, limit: usize) -> usize {
+    let is_disk_stalled = leader_eligibility::is_disk_stalled(engine);
+    let mut targets = TransferTargets::new(engine, placement);
+    let mut transfers: Vec<(ShardHandle, u64)> = Vec::new();
+    let mut is_urgent = is_disk_stalled;
     for handle in engine.shards.handles().into_iter().filter(ShardHandle::leads) {
-        if handed.len() >= most {
+        if transfers.len() >= limit {
             break;
         }
         let Some(shard) = placement.shard(handle.shard()) else {
             continue;
         };
-        let mut fit = Vec::new();
+        let mut candidates = Vec::new();
         for replica in &shard.replicas {
             let node = placement.node(replica.node);
             let may_lead = replica.state == ReplicaState::Voting
                 && replica.id != handle.replica()
                 && node.is_some_and(|node| node.state == NodeState::Active);
-            if may_lead && heirs.takes(replica.node).await {
-                fit.push(replica.id);
+            if may_lead && targets.is_eligible(replica.node).await {
+                candidates.push(replica.id);
             }
         }
         if engine.stands_aside(&handle) {
             // It serves nobody meanwhile, so any sound voter is better, and none is waited for.
-            let sound = engine.sound_successors(&handle);
-            fit.retain(|replica| sound.contains(replica));
-            fit = if fit.is_empty() { sound } else { fit };
+            let intact = engine.sound_successors(&handle);
+            candidates.retain(|replica| intact.contains(replica));
+            candidates = if candidates.is_empty() { intact } else { candidates };
             is_urgent = true;
         }
-        if fit.is_empty() {
+        if candidates.is_empty() {
             continue;
         }
         if handle.is_dormant() {
             // Asleep it does not know who answers; the next round does.
-            let _ = handle.wake(HAND_OVER_TIME_MAX).await;
+            let _ = handle.wake(TRANSFER_TIMEOUT).await;
             continue;
         }
         let (status, followers) = (handle.status(), handle.followers());
         let others = status
             .voters
             .iter()
-            .filter(|voter| followers.get(voter).is_some_and(answers));
+            .filter(|voter| followers.get(voter).is_some_and(is_responsive));
         // A disk that stands still keeps no vote: without this node nobody would be elected, and here reads may still work.
-        if stands_still && 2 * others.count() <= status.voters.len() {
+        if is_disk_stalled && 2 * others.count() <= status.voters.len() {
             continue;
         }
-        let heir = best_of(&handle, &fit).filter(|heir| {
-            let follower = followers.get(heir);
-            follower.is_some_and(|follower| has_the_log(&status, follower))
+        let target = best_target(&handle, &candidates).filter(|target| {
+            let follower = followers.get(target);
+            follower.is_some_and(|follower| is_caught_up(&status, follower))
         });
-        handed.extend(heir.map(|heir| (handle, heir)));
+        transfers.extend(target.map(|target| (handle, target)));
     }
-    let count = handed.len();
+    let count = transfers.len();
     let ready_by = if is_urgent { Instant::now() } else { ready_by() };
     // Side by side: where the disk stands still, none of them hears that it has worked.
-    stream::iter(handed)
-        .map(|(handle, heir)| async move {
-            let outcome = hand_over(engine, &handle, heir, ready_by, HAND_OVER_TIME_MAX).await;
+    stream::iter(transfers)
+        .map(|(handle, target)| async move {
+            let outcome = transfer_leadership(engine, &handle, target, ready_by, TRANSFER_TIMEOUT).await;
             let outcome = outcome.map_or_else(|error| error.to_string(), |_| "done".to_owned());
-            tracing::warn!(shard = %handle.shard(), to = heir, outcome, "transferring leadership to a healthier node");
+            tracing::warn!(shard = %handle.shard(), to = target, outcome, "transferring leadership to a healthier node");
         })
-        .buffer_unordered(AT_ONCE)
+        .buffer_unordered(CONCURRENCY)
         .collect::<()>()
         .await;
     count
@@ -269,12 +269,12 @@ pub(crate) async fn give_away(engine: &Arc<Engine>, placement: &Placement, most:
 pub(crate) async fn balance(
     engine: &Arc<Engine>,
     placement: &Placement,
-    may_move: impl Fn(ShardId) -> bool,
-    most: usize,
+    may_transfer: impl Fn(ShardId) -> bool,
+    limit: usize,
 ) -> Vec<ShardId> {
     let preferred = placement::preferred_leaders(placement);
-    let mut heirs = TransferTargets::new(engine, placement);
-    let (mut tried, mut moved) = (0, Vec::new());
+    let mut targets = TransferTargets::new(engine, placement);
+    let (mut tried, mut transferred) = (0, Vec::new());
     // One for all of a round: the next one has other things to look after.
     let ready_by = ready_by();
     for handle in engine.shards.handles() {
@@ -282,58 +282,58 @@ pub(crate) async fn balance(
         let Some((replica, node)) = preferred.get(&status.shard).copied() else {
             continue;
         };
-        let leads_elsewhere = status.role == Role::Leader && replica != status.replica;
-        if !leads_elsewhere || status.is_joint || !status.voters.contains(&replica) || !may_move(status.shard) {
+        let is_misplaced = status.role == Role::Leader && replica != status.replica;
+        if !is_misplaced || status.is_joint || !status.voters.contains(&replica) || !may_transfer(status.shard) {
             continue;
         }
         // Asked first, so that a node with a full disk does not keep its sleeping shards awake.
-        if !heirs.takes(node).await {
+        if !targets.is_eligible(node).await {
             continue;
         }
         if status.dormant {
             // Asleep it does not know who answers; the next round does.
-            let _ = handle.wake(HAND_OVER_TIME_MAX).await;
+            let _ = handle.wake(TRANSFER_TIMEOUT).await;
             continue;
         }
         let ready = handle
             .followers()
             .get(&replica)
-            .is_some_and(|follower| answers(follower) && has_the_log(&status, follower));
+            .is_some_and(|follower| is_responsive(follower) && is_caught_up(&status, follower));
         if !ready {
             continue;
         }
         tried += 1;
-        match hand_over(engine, &handle, replica, ready_by, HAND_OVER_TIME_MAX).await {
+        match transfer_leadership(engine, &handle, replica, ready_by, TRANSFER_TIMEOUT).await {
             Ok(took) => {
                 tracing::info!(shard = %status.shard, to = %node, ms = took.as_millis(), "transferred leadership of a shard");
-                moved.push(status.shard);
+                transferred.push(status.shard);
             }
             Err(error) => tracing::warn!(shard = %status.shard, to = %node, %error, "leadership transfer failed"),
         }
         // Whoever comes last would be given its office without a look.
-        if tried >= most || Instant::now() >= ready_by {
+        if tried >= limit || Instant::now() >= ready_by {
             break;
         }
     }
-    moved
+    transferred
 }
 
 /// Hands every shard to somebody else, because this node is about to stop. Gives how many stayed.
-pub(crate) async fn hand_over_all(engine: &Arc<Engine>) -> usize {
+pub(crate) async fn transfer_all_for_shutdown(engine: &Arc<Engine>) -> usize {
     // From now on nobody hands anything back.
     engine.leaving.store(true, Ordering::Relaxed);
     // One for all: whoever stops this node waits for it.
-    let ready_by = Instant::now() + LEAVE_READY_MAX;
-    let mut stayed = hand_over_led(engine, ready_by).await;
-    for _ in 0..LATE_LOOKS {
-        tokio::time::sleep(LATE_LOOK_AFTER).await;
-        stayed = hand_over_led(engine, ready_by).await;
+    let ready_by = Instant::now() + SHUTDOWN_PREPARE_TIMEOUT;
+    let mut remaining = transfer_led_shards(engine, ready_by).await;
+    for _ in 0..SHUTDOWN_RECHECKS {
+        tokio::time::sleep(SHUTDOWN_RECHECK_DELAY).await;
+        remaining = transfer_led_shards(engine, ready_by).await;
     }
-    stayed
+    remaining
 }
 
 /// Hands over what this node leads at the moment. Gives how many shards stayed.
-async fn hand_over_led(engine: &Arc<Engine>, ready_by: Instant) -> usize {
+async fn transfer_led_shards(engine: &Arc<Engine>, ready_by: Instant) -> usize {
     let placement = engine.placement.load().clone();
     let led: Vec<ShardHandle> = engine.shards.handles().into_iter().filter(ShardHandle::leads).collect();
     let others: Vec<_> = placement
@@ -344,39 +344,43 @@ async fn hand_over_led(engine: &Arc<Engine>, ready_by: Instant) -> usize {
     if led.is_empty() || others.is_empty() {
         return 0;
     }
-    let asked = others
-        .into_iter()
-        .map(|node| async { (node.id.0, would_lead(engine, &placement, node.id, HEIR_PATIENCE).await) });
-    let willing: BTreeSet<u64> = futures::future::join_all(asked)
+    let queries = others.into_iter().map(|node| async {
+        (
+            node.id.0,
+            query_eligibility(engine, &placement, node.id, SHUTDOWN_STATUS_TIMEOUT).await,
+        )
+    });
+    let willing: BTreeSet<u64> = futures::future::join_all(queries)
         .await
         .into_iter()
-        .filter_map(|(node, would)| would.then_some(node))
+        .filter_map(|(node, is_eligible)| is_eligible.then_some(node))
         .collect();
     let willing = &willing;
     stream::iter(led)
         .map(|handle| async move {
             let status = handle.status();
             // Without a quorum there is no heir either.
-            let _ = handle.wake(SILENT_MAX).await;
+            let _ = handle.wake(RESPONSE_TIMEOUT).await;
             let is_willing = |replica: &u64| {
                 let member = status.members.get(replica);
                 member.is_some_and(|member| willing.contains(&member.node))
             };
-            let mut fit: Vec<u64> = status.voters.iter().copied().filter(is_willing).collect();
-            for _ in 0..HEIRS_MAX {
+            let mut candidates: Vec<u64> = status.voters.iter().copied().filter(is_willing).collect();
+            for _ in 0..SHUTDOWN_ATTEMPTS_MAX {
                 // One that would rather not is still better than none.
-                let Some(heir) = best_of(&handle, &fit).or_else(|| best_of(&handle, &status.voters)) else {
+                let Some(target) = best_target(&handle, &candidates).or_else(|| best_target(&handle, &status.voters))
+                else {
                     return usize::from(status.voters.len() > 1);
                 };
-                match hand_over(engine, &handle, heir, ready_by, HAND_OVER_TIME_MAX).await {
+                match transfer_leadership(engine, &handle, target, ready_by, TRANSFER_TIMEOUT).await {
                     Ok(_) => return 0,
                     Err(error) => tracing::warn!(shard = %status.shard, %error, "leadership transfer failed"),
                 }
-                fit.retain(|replica| *replica != heir);
+                candidates.retain(|replica| *replica != target);
             }
             1
         })
-        .buffer_unordered(AT_ONCE)
+        .buffer_unordered(CONCURRENCY)
         .fold(0, |sum, one| std::future::ready(sum + one))
         .await
 }

@@ -44,11 +44,11 @@ const FREEZE_MAX: Duration = Duration::from_secs(2);
 /// Changes that may still be missing when writes are stopped.
 const LAG_MAX: u64 = 256;
 /// Changes that a source notes at most: a move that cannot keep up is given up.
-const NOTES_MAX: u64 = 4_000_000;
+const RECORDED_CHANGES_MAX: u64 = 4_000_000;
 /// A move that was not committed after this long is given up.
 const MOVE_TIME_MAX: Duration = Duration::from_secs(6 * 3_600);
 /// How much longer than the longest call the source keeps the rows.
-const GRACE_MORE: Duration = Duration::from_secs(5);
+const GRACE_MARGIN: Duration = Duration::from_secs(5);
 
 /// Tests of several moves in a row set `WAGGLE_TEST_MOVE_GRACE_SECONDS`. A release ignores it.
 fn shortened_grace() -> Option<Duration> {
@@ -61,8 +61,8 @@ pub(crate) struct Moves {
     engine: Arc<Engine>,
     changed: Receiver<u64>,
     /// Each move by itself: one that waits for a shard without a leader must not keep the writes of another one waiting.
-    driven: FuturesUnordered<BoxFuture<'static, MoveId>>,
-    busy: BTreeSet<MoveId>,
+    drivers: FuturesUnordered<BoxFuture<'static, MoveId>>,
+    running: BTreeSet<MoveId>,
 }
 
 impl Moves {
@@ -70,8 +70,8 @@ impl Moves {
         Self {
             changed: engine.placement.watch(),
             engine,
-            driven: FuturesUnordered::new(),
-            busy: BTreeSet::new(),
+            drivers: FuturesUnordered::new(),
+            running: BTreeSet::new(),
         }
     }
 }
@@ -83,28 +83,28 @@ impl Job for Moves {
 
     async fn run(&mut self, round: &mut Round) {
         let placement = self.engine.placement.load().clone();
-        if placement.moves.iter().all(|known| known.state.is_over()) {
+        if placement.moves.iter().all(|mv| mv.state.is_over()) {
             round.next_in = Some(IDLE_ROUND_EVERY);
         }
         if round.shards.is_empty() {
             return self.reset();
         }
         self.engine.moves.keep(&placement.moves);
-        for known in placement.moves.iter().filter(|known| !known.state.is_over()) {
+        for mv in placement.moves.iter().filter(|mv| !mv.state.is_over()) {
             // The placement allows only so many at a time.
-            if self.busy.insert(known.id) {
-                let (engine, known) = (Arc::clone(&self.engine), known.clone());
-                self.driven.push(Box::pin(async move {
-                    let rows_before = engine.moves.seen(known.id).rows;
-                    drive(&engine, &known).await;
-                    let seen = engine.moves.seen(known.id);
+            if self.running.insert(mv.id) {
+                let (engine, mv) = (Arc::clone(&self.engine), mv.clone());
+                self.drivers.push(Box::pin(async move {
+                    let rows_before = engine.moves.seen(mv.id).rows;
+                    drive(&engine, &mv).await;
+                    let seen = engine.moves.seen(mv.id);
                     if seen.activated {
                         // While shards are added, hundreds of moves wait to drop their source's rows.
                         tokio::time::sleep(GRACE_POLL).await;
                     } else if seen.rows == rows_before {
                         tokio::time::sleep(ROUND_EVERY).await;
                     }
-                    known.id
+                    mv.id
                 }));
             }
         }
@@ -113,42 +113,42 @@ impl Job for Moves {
     async fn woken(&mut self) {
         tokio::select! {
             _ = self.changed.changed() => {}
-            Some(id) = self.driven.next() => { self.busy.remove(&id); }
+            Some(id) = self.drivers.next() => { self.running.remove(&id); }
         }
-        while let Some(Some(id)) = self.driven.next().now_or_never() {
-            self.busy.remove(&id);
+        while let Some(Some(id)) = self.drivers.next().now_or_never() {
+            self.running.remove(&id);
         }
     }
 
     fn reset(&mut self) {
-        self.driven.clear();
-        self.busy.clear();
+        self.drivers.clear();
+        self.running.clear();
         self.engine.moves.clear();
     }
 }
 
-async fn drive(engine: &Arc<Engine>, known: &Move) {
-    let done = match known.state {
-        MoveState::Copying => copy(engine, known).await,
-        MoveState::Committed => complete(engine, known).await,
-        MoveState::Aborting => undo(engine, known).await,
+async fn drive(engine: &Arc<Engine>, mv: &Move) {
+    let done = match mv.state {
+        MoveState::Copying => copy(engine, mv).await,
+        MoveState::Committed => complete(engine, mv).await,
+        MoveState::Aborting => undo(engine, mv).await,
         MoveState::Done | MoveState::Aborted => Ok(()),
     };
     if let Err(status) = done {
-        tracing::debug!(id = %known.id, state = known.state.word(), why = status.message(), "a move continues in the next round");
+        tracing::debug!(id = %mv.id, state = mv.state.word(), why = status.message(), "a move continues in the next round");
     }
 }
 
 /// Everything before the commit.
-async fn copy(engine: &Arc<Engine>, known: &Move) -> Result<(), Status> {
-    match try_copy(engine, known).await {
-        Err(status) if is_refusal(&status) => give_up(engine, known, status.message()).await,
+async fn copy(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
+    match try_copy(engine, mv).await {
+        Err(status) if is_refusal(&status) => abort(engine, mv, status.message()).await,
         Err(status) => {
-            let age = engine.clock.wall().0.saturating_sub(known.started_at.0);
+            let age = engine.clock.wall().0.saturating_sub(mv.started_at.0);
             let is_late = u128::try_from(age).unwrap_or(0) > MOVE_TIME_MAX.as_millis();
-            let waits = engine.moves.seen(known.id).frozen;
-            if is_late || waits.is_some_and(|since| since.elapsed() >= FREEZE_MAX) {
-                return give_up(engine, known, status.message()).await;
+            let frozen_since = engine.moves.seen(mv.id).frozen;
+            if is_late || frozen_since.is_some_and(|since| since.elapsed() >= FREEZE_MAX) {
+                return abort(engine, mv, status.message()).await;
             }
             Err(status)
         }
@@ -156,36 +156,36 @@ async fn copy(engine: &Arc<Engine>, known: &Move) -> Result<(), Status> {
     }
 }
 
-async fn try_copy(engine: &Arc<Engine>, known: &Move) -> Result<(), Status> {
-    let gate = step(engine, known, known.source, Step::BeginExport, |_| {}).await?;
+async fn try_copy(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
+    let gate = step(engine, mv, mv.source, Step::BeginExport, |_| {}).await?;
     let is_frozen = gate
         .moving
         .as_ref()
         .is_some_and(|moving| matches!(moving.phase, Phase::Frozen { .. } | Phase::Fenced { .. }));
     if !is_frozen {
         // Here, too: a target that takes nothing keeps the notes coming.
-        check_notes(gate.noted().unwrap_or(0))?;
-        step(engine, known, known.target, Step::BeginImport, |_| {}).await?;
-        engine.moves.note(known.id, |seen| seen.step = "copying");
-        let pulled = pull(engine, known).await?;
-        check_notes(pulled.noted + pulled.lag)?;
+        check_recorded_changes(gate.noted().unwrap_or(0))?;
+        step(engine, mv, mv.target, Step::BeginImport, |_| {}).await?;
+        engine.moves.note(mv.id, |seen| seen.step = "copying");
+        let pulled = pull(engine, mv).await?;
+        check_recorded_changes(pulled.noted + pulled.lag)?;
         if !pulled.copied || pulled.lag > LAG_MAX {
             return Ok(());
         }
-        if is_summed(engine) && !prepare_proofs(engine, known).await? {
+        if uses_running_checksum(engine) && !prepare_proofs(engine, mv).await? {
             return Ok(());
         }
     }
-    let until = engine.moves.frozen_since(known.id) + FREEZE_MAX;
-    let switched = tokio::time::timeout_at(until, switch(engine, known)).await;
-    match switched {
+    let until = engine.moves.frozen_since(mv.id) + FREEZE_MAX;
+    let result = tokio::time::timeout_at(until, cut_over(engine, mv)).await;
+    match result {
         // At once: nobody serves the unit in between.
-        Ok(Ok(())) => complete(engine, known).await,
+        Ok(Ok(())) => complete(engine, mv).await,
         Ok(Err(status)) => Err(status),
         Err(_) => Err(Status::deadline_exceeded(format!(
             "writes would have waited longer than {} s{}",
             FREEZE_MAX.as_secs(),
-            if is_summed(engine) {
+            if uses_running_checksum(engine) {
                 ""
             } else {
                 "; a large tenant moves only after `waggle cluster finalize-upgrade`"
@@ -194,139 +194,136 @@ async fn try_copy(engine: &Arc<Engine>, known: &Move) -> Result<(), Status> {
     }
 }
 
-fn check_notes(noted: u64) -> Result<(), Status> {
-    if noted <= NOTES_MAX {
+fn check_recorded_changes(noted: u64) -> Result<(), Status> {
+    if noted <= RECORDED_CHANGES_MAX {
         return Ok(());
     }
     Err(CallError::invalid("move", "writes arrive faster than they can be copied").into())
 }
 
 /// Before format 5, a node of an earlier release may take part, and both ends hash all rows during the freeze.
-fn is_summed(engine: &Engine) -> bool {
+fn uses_running_checksum(engine: &Engine) -> bool {
     engine.placement.load().may_use(FormatVersion::FIFTH)
 }
 
 /// Whether both ends have their running checksum. They scan for it while writes go on.
-async fn prepare_proofs(engine: &Arc<Engine>, known: &Move) -> Result<bool, Status> {
-    engine.moves.note(known.id, |seen| seen.step = "hashing");
-    let prepare = |shard| ask_for_proof(engine, known, shard, None, true);
-    let (at_source, at_target) = tokio::try_join!(prepare(known.source), prepare(known.target))?;
+async fn prepare_proofs(engine: &Arc<Engine>, mv: &Move) -> Result<bool, Status> {
+    engine.moves.note(mv.id, |seen| seen.step = "hashing");
+    let prepare = |shard| request_proof(engine, mv, shard, None, true);
+    let (at_source, at_target) = tokio::try_join!(prepare(mv.source), prepare(mv.target))?;
     Ok(!at_source.hash.is_empty() && !at_target.hash.is_empty())
 }
 
 /// From the freeze to the commit.
-async fn switch(engine: &Arc<Engine>, known: &Move) -> Result<(), Status> {
-    let says = |word: &'static str| engine.moves.note(known.id, |seen| seen.step = word);
-    says("freezing");
-    step(engine, known, known.source, Step::FreezeWrites, |_| {}).await?;
+async fn cut_over(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
+    let report_step = |word: &'static str| engine.moves.note(mv.id, |seen| seen.step = word);
+    report_step("freezing");
+    step(engine, mv, mv.source, Step::FreezeWrites, |_| {}).await?;
     let pulled = loop {
-        let pulled = pull(engine, known).await?;
+        let pulled = pull(engine, mv).await?;
         if pulled.at_end {
             break pulled;
         }
     };
-    says("proving");
-    let was_summed = is_summed(engine);
+    report_step("proving");
+    let used_running_checksum = uses_running_checksum(engine);
     // At once, because writes wait for it. Nothing is noted any more since the freeze.
     let (at_source, at_target) = tokio::try_join!(
-        ask_for_proof(engine, known, known.source, None, false),
-        ask_for_proof(engine, known, known.target, Some(pulled.noted), false),
+        request_proof(engine, mv, mv.source, None, false),
+        request_proof(engine, mv, mv.target, Some(pulled.noted), false),
     )?;
     if at_source.noted != pulled.noted {
         // The rows came from a leader that was behind.
         return Err(Status::unavailable("the target is missing the latest rows"));
     }
-    if is_summed(engine) != was_summed {
+    if uses_running_checksum(engine) != used_running_checksum {
         return Err(Status::unavailable("the format changed between the two checksums"));
     }
     let evidence = evidence(&at_source, &at_target)?;
     check_stamps(&at_source, &at_target, engine.clock.wall())?;
-    says("fencing");
-    step(engine, known, known.target, Step::Seal, |request| {
+    report_step("fencing");
+    step(engine, mv, mv.target, Step::Seal, |request| {
         request.rows = at_source.rows;
         request.hash.clone_from(&at_source.hash);
         (request.stamp_wall, request.stamp_logical) = (at_source.stamp_wall, at_source.stamp_logical);
     })
     .await?;
-    step(engine, known, known.source, Step::FenceReads, |_| {}).await?;
-    says("committing");
+    step(engine, mv, mv.source, Step::FenceReads, |_| {}).await?;
+    report_step("committing");
     let at = engine.clock.wall();
-    let id = known.id;
+    let id = mv.id;
     change(engine, id, move |now| moves::commit(now, id, &evidence, at)).await?;
-    engine.moves.thaw(known.id);
+    engine.moves.thaw(mv.id);
     tracing::info!(
-        id = %known.id,
-        unit = %known.unit,
-        to = %known.target,
+        id = %mv.id,
+        unit = %mv.unit,
+        to = %mv.target,
         rows = at_source.rows,
-        frozen_ms = engine.moves.seen(known.id).frozen_ms,
+        frozen_ms = engine.moves.seen(mv.id).frozen_ms,
         "a slot or tenant has moved to its new shard"
     );
     Ok(())
 }
 
 /// After the commit: only forward.
-async fn complete(engine: &Arc<Engine>, known: &Move) -> Result<(), Status> {
-    engine.moves.thaw(known.id);
-    let seen = engine.moves.seen(known.id);
+async fn complete(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
+    engine.moves.thaw(mv.id);
+    let seen = engine.moves.seen(mv.id);
     if !seen.activated {
-        engine.moves.note(known.id, |seen| seen.step = "activating");
-        step(engine, known, known.target, Step::Activate, |_| {}).await?;
-        engine.moves.note(known.id, |seen| {
+        engine.moves.note(mv.id, |seen| seen.step = "activating");
+        step(engine, mv, mv.target, Step::Activate, |_| {}).await?;
+        engine.moves.note(mv.id, |seen| {
             seen.activated = true;
             seen.committed = Some(Instant::now());
             seen.step = "serving";
         });
     }
     // Reads that began before the fence may still be on their way at the source.
-    let grace = shortened_grace().unwrap_or(engine.options.call_time_max + GRACE_MORE);
-    let waited = engine.moves.seen(known.id).committed.map(|since| since.elapsed());
+    let grace = shortened_grace().unwrap_or(engine.options.call_time_max + GRACE_MARGIN);
+    let waited = engine.moves.seen(mv.id).committed.map(|since| since.elapsed());
     if waited.is_none_or(|waited| waited < grace) {
         return Ok(());
     }
-    step(engine, known, known.source, Step::Drop, |request| {
-        request.owner = known.target.0
-    })
-    .await?;
+    step(engine, mv, mv.source, Step::Drop, |request| request.owner = mv.target.0).await?;
     let at = engine.clock.wall();
-    let id = known.id;
+    let id = mv.id;
     change(engine, id, move |now| moves::finish(now, id, at)).await?;
-    tracing::info!(id = %known.id, unit = %known.unit, "a move is done");
+    tracing::info!(id = %mv.id, unit = %mv.unit, "a move is done");
     Ok(())
 }
 
 /// After the abort: the source goes on, the target forgets.
-async fn undo(engine: &Arc<Engine>, known: &Move) -> Result<(), Status> {
-    engine.moves.note(known.id, |seen| seen.step = "undoing");
-    step(engine, known, known.source, Step::Unfreeze, |_| {}).await?;
-    engine.moves.thaw(known.id);
-    step(engine, known, known.target, Step::Discard, |_| {}).await?;
+async fn undo(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
+    engine.moves.note(mv.id, |seen| seen.step = "undoing");
+    step(engine, mv, mv.source, Step::Unfreeze, |_| {}).await?;
+    engine.moves.thaw(mv.id);
+    step(engine, mv, mv.target, Step::Discard, |_| {}).await?;
     let at = engine.clock.wall();
-    let id = known.id;
+    let id = mv.id;
     change(engine, id, move |now| moves::finish(now, id, at)).await
 }
 
-async fn give_up(engine: &Arc<Engine>, known: &Move, why: &str) -> Result<(), Status> {
-    tracing::warn!(id = %known.id, unit = %known.unit, why, "a move was aborted; the source shard keeps serving");
+async fn abort(engine: &Arc<Engine>, mv: &Move, why: &str) -> Result<(), Status> {
+    tracing::warn!(id = %mv.id, unit = %mv.unit, why, "a move was aborted; the source shard keeps serving");
     let at = engine.clock.wall();
-    let id = known.id;
+    let id = mv.id;
     let why = why.to_owned();
     change(engine, id, move |now| moves::abort(now, id, &why, at)).await?;
     // At once: until then writes of the unit wait.
-    undo(engine, known).await
+    undo(engine, mv).await
 }
 
 async fn step(
     engine: &Arc<Engine>,
-    known: &Move,
+    mv: &Move,
     shard: ShardId,
     step: Step,
     fill: impl FnOnce(&mut StepMoveRequest),
 ) -> Result<Gate, Status> {
     let mut request = StepMoveRequest {
         shard: shard.0,
-        id: known.id.0,
-        unit: Some(wire::unit(&known.unit)),
+        id: mv.id.0,
+        unit: Some(wire::unit(&mv.unit)),
         step: step.into(),
         ..StepMoveRequest::default()
     };
@@ -344,16 +341,16 @@ async fn step(
     decode_gate(&reply.gate).map_err(|why| CallError::invalid("gate", why.to_string()).into())
 }
 
-async fn pull(engine: &Arc<Engine>, known: &Move) -> Result<PullMoveReply, Status> {
+async fn pull(engine: &Arc<Engine>, mv: &Move) -> Result<PullMoveReply, Status> {
     let request = PullMoveRequest {
-        id: known.id.0,
-        unit: Some(wire::unit(&known.unit)),
-        source: known.source.0,
-        target: known.target.0,
+        id: mv.id.0,
+        unit: Some(wire::unit(&mv.unit)),
+        source: mv.source.0,
+        target: mv.target.0,
     };
     let pulled = at_leader(
         engine,
-        known.target,
+        mv.target,
         || pull_here(engine, request.clone()),
         |mut client| {
             let request = request.clone();
@@ -363,23 +360,23 @@ async fn pull(engine: &Arc<Engine>, known: &Move) -> Result<PullMoveReply, Statu
     .await?;
     engine
         .moves
-        .note(known.id, |seen| (seen.rows, seen.lag) = (pulled.rows, pulled.lag));
+        .note(mv.id, |seen| (seen.rows, seen.lag) = (pulled.rows, pulled.lag));
     Ok(pulled)
 }
 
-async fn ask_for_proof(
+async fn request_proof(
     engine: &Arc<Engine>,
-    known: &Move,
+    mv: &Move,
     shard: ShardId,
     noted: Option<u64>,
     prepare: bool,
 ) -> Result<ProveMoveReply, Status> {
     let request = ProveMoveRequest {
         shard: shard.0,
-        id: known.id.0,
-        unit: Some(wire::unit(&known.unit)),
+        id: mv.id.0,
+        unit: Some(wire::unit(&mv.unit)),
         noted,
-        is_summed: is_summed(engine),
+        is_summed: uses_running_checksum(engine),
         prepare,
     };
     at_leader(

@@ -33,17 +33,17 @@ const ROUND_EVERY: Duration = Duration::from_millis(200);
 /// The same while every replica is dormant.
 const IDLE_ROUND_EVERY: Duration = Duration::from_secs(2);
 /// A shard whose leader or placement changed is left alone this long before it is handed to its preferred leader.
-const SETTLE_TIME: Duration = Duration::from_secs(10);
+const REBALANCE_DELAY: Duration = Duration::from_secs(10);
 /// Handovers of one round.
-const MOVES_MAX: usize = 4;
+const TRANSFERS_PER_ROUND_MAX: usize = 4;
 /// Pause after a replica could not be started.
-const BEGIN_AGAIN: Duration = Duration::from_secs(5);
+const START_RETRY_DELAY: Duration = Duration::from_secs(5);
 /// Longest time for a replica that left to stop.
 pub(super) const STOP_TIME_MAX: Duration = Duration::from_secs(10);
 /// Longest wait for the file with the placement.
-const KEEP_TIME_MAX: Duration = Duration::from_secs(1);
+const PERSIST_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a node is listened to that tells of no new placement.
-const NO_NEWS_MAX: Duration = Duration::from_secs(5);
+const WATCH_IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What the tasks share.
 pub(crate) struct Reconciler {
@@ -56,7 +56,7 @@ pub(crate) struct Reconciler {
     /// Who led each shard, and since when.
     pub(crate) led_since: Mutex<HashMap<ShardId, (u64, Instant)>>,
     /// Replicas that could not be started, and when it is tried again.
-    pub(crate) not_before: Mutex<HashMap<ShardId, Instant>>,
+    pub(crate) start_retry_at: Mutex<HashMap<ShardId, Instant>>,
     /// What this node tells others of itself.
     pub(crate) address: String,
     pub(crate) zone: String,
@@ -76,19 +76,19 @@ pub(crate) fn origin_if_empty(placement: &Placement, shard: ShardId, replica: u6
 
 impl Reconciler {
     pub(crate) fn start_jobs(self, jobs: &Jobs) {
-        let keeper = Arc::new(self);
-        let changed = || keeper.engine.placement.watch();
+        let reconciler = Arc::new(self);
+        let changed = || reconciler.engine.placement.watch();
         jobs.start(LocalPlacement {
-            keeper: Arc::clone(&keeper),
-            changes: keeper.engine.agenda.meta_changes(),
+            reconciler: Arc::clone(&reconciler),
+            changes: reconciler.engine.agenda.meta_changes(),
             applied: None,
         });
         jobs.start(RemotePlacement {
-            keeper: Arc::clone(&keeper),
-            turn: 0,
+            reconciler: Arc::clone(&reconciler),
+            next_peer: 0,
         });
-        jobs.start(Replicas(Arc::clone(&keeper), changed()));
-        jobs.start(Leadership(Arc::clone(&keeper), changed()));
+        jobs.start(Replicas(Arc::clone(&reconciler), changed()));
+        jobs.start(Leadership(Arc::clone(&reconciler), changed()));
     }
 }
 
@@ -100,8 +100,8 @@ impl Job for Replicas {
     const INTERVAL: Duration = ROUND_EVERY;
 
     async fn run(&mut self, round: &mut Round) {
-        self.0.host().await;
-        round.next_in = self.0.idle_pause();
+        self.0.reconcile_replicas().await;
+        round.next_in = self.0.idle_interval();
     }
 
     async fn woken(&mut self) {
@@ -117,8 +117,8 @@ impl Job for Leadership {
     const INTERVAL: Duration = ROUND_EVERY;
 
     async fn run(&mut self, round: &mut Round) {
-        self.0.lead().await;
-        round.next_in = self.0.idle_pause();
+        self.0.reconcile_leadership().await;
+        round.next_in = self.0.idle_interval();
     }
 
     async fn woken(&mut self) {
@@ -128,7 +128,7 @@ impl Job for Leadership {
 
 /// Takes placements, and whether repair is paused, from our own replica of the meta shard.
 struct LocalPlacement {
-    keeper: Arc<Reconciler>,
+    reconciler: Arc<Reconciler>,
     changes: MetaChanges,
     applied: Option<u64>,
 }
@@ -138,9 +138,9 @@ impl Job for LocalPlacement {
     const INTERVAL: Duration = IDLE_ROUND_EVERY;
 
     async fn run(&mut self, round: &mut Round) {
-        let engine = &self.keeper.engine;
-        let now = Some(self.changes.count());
-        if now == self.applied || engine.shards.get(ShardId::META).is_none() {
+        let engine = &self.reconciler.engine;
+        let count = Some(self.changes.count());
+        if count == self.applied || engine.shards.get(ShardId::META).is_none() {
             return;
         }
         let learned = engine.blocking_for(None, |engine| {
@@ -154,7 +154,7 @@ impl Job for LocalPlacement {
             }
             Ok(())
         });
-        self.applied = round.check(learned.await).and(now);
+        self.applied = round.check(learned.await).and(count);
     }
 
     async fn woken(&mut self) {
@@ -165,8 +165,8 @@ impl Job for LocalPlacement {
 /// Takes placements from other nodes, from each in turn. A node with a replica of the meta shard does it too: one that was
 /// removed from that shard may never hear so from the shard, and would trust its old rows for ever.
 struct RemotePlacement {
-    keeper: Arc<Reconciler>,
-    turn: usize,
+    reconciler: Arc<Reconciler>,
+    next_peer: usize,
 }
 
 impl Job for RemotePlacement {
@@ -175,7 +175,7 @@ impl Job for RemotePlacement {
     const WAITS_AT_START: bool = true;
 
     async fn run(&mut self, _: &mut Round) {
-        let engine = &self.keeper.engine;
+        let engine = &self.reconciler.engine;
         let placement = engine.placement.load().clone();
         let mut others: Vec<NodeId> = placement
             .nodes
@@ -187,32 +187,35 @@ impl Job for RemotePlacement {
         if others.iter().any(|node| !silent.contains(node)) {
             others.retain(|node| !silent.contains(node));
         }
-        let Some(node) = others.get(self.turn.checked_rem(others.len()).unwrap_or(0)).copied() else {
+        let Some(node) = others
+            .get(self.next_peer.checked_rem(others.len()).unwrap_or(0))
+            .copied()
+        else {
             return;
         };
-        self.turn = self.turn.wrapping_add(1);
+        self.next_peer = self.next_peer.wrapping_add(1);
         let fallback = placement.node(node).map_or("", |info| info.address.as_str());
         if let Ok(channel) = engine.peers.channel(node, fallback) {
-            let ended = watch(&self.keeper, channel, placement.version).await;
+            let ended = watch(&self.reconciler, channel, placement.version).await;
             tracing::debug!(%node, %ended, "lost the placement stream from this node");
         }
     }
 }
 
 /// Ends when the stream does, or has brought no news for a while: then it is another node's turn.
-async fn watch(keeper: &Arc<Reconciler>, channel: tonic::transport::Channel, known_version: u64) -> Status {
+async fn watch(reconciler: &Arc<Reconciler>, channel: tonic::transport::Channel, known_version: u64) -> Status {
     let mut client = MetaServiceClient::new(channel);
     let request = wire::WatchPlacementRequest { known_version };
-    let mut placements = match tokio::time::timeout(NO_NEWS_MAX, client.watch_placement(request)).await {
-        Ok(Ok(answer)) => answer.into_inner(),
+    let mut placements = match tokio::time::timeout(WATCH_IDLE_TIMEOUT, client.watch_placement(request)).await {
+        Ok(Ok(response)) => response.into_inner(),
         Ok(Err(status)) => return status,
         Err(_) => return Status::deadline_exceeded("no answer"),
     };
     loop {
-        match tokio::time::timeout(NO_NEWS_MAX, placements.next()).await {
+        match tokio::time::timeout(WATCH_IDLE_TIMEOUT, placements.next()).await {
             Ok(Some(Ok(placement))) => match wire::placement_of(placement) {
                 Ok(placement) => {
-                    let _ = keeper
+                    let _ = reconciler
                         .engine
                         .blocking(move |engine| {
                             engine.learn(&placement);
@@ -232,21 +235,17 @@ async fn watch(keeper: &Arc<Reconciler>, channel: tonic::transport::Channel, kno
 
 impl Reconciler {
     /// Any change of membership or leadership wakes its shard.
-    fn idle_pause(&self) -> Option<Duration> {
+    fn idle_interval(&self) -> Option<Duration> {
         let handles = self.engine.shards.handles();
         let is_idle = !handles.is_empty() && handles.iter().all(ShardHandle::is_dormant);
         (is_idle && !leader_eligibility::is_unfit(&self.engine)).then_some(IDLE_ROUND_EVERY)
     }
 
     /// Starts the replicas that this node is to hold and removes those that it is not.
-    async fn host(self: &Arc<Self>) {
+    async fn reconcile_replicas(self: &Arc<Self>) {
         let placement = self.engine.placement.load().clone();
         let node = self.engine.node;
-        let is_copying = |id| {
-            placement
-                .move_of(id)
-                .is_some_and(|known| known.state == MoveState::Copying)
-        };
+        let is_copying = |id| placement.move_of(id).is_some_and(|mv| mv.state == MoveState::Copying);
         // A move that this placement does not know yet may have begun its checksum.
         self.engine
             .database
@@ -254,37 +253,39 @@ impl Reconciler {
         if self.repair_in_place(&placement).await {
             return;
         }
-        let held = self.hosted.all();
+        let hosted = self.hosted.all();
         for (shard, replica) in placement.replicas_on(node) {
             // One that is in the list and does not run could not be started in an earlier round.
-            let other = held.get(&shard).is_some_and(|entry| entry.replica != replica.id);
-            if !other
+            let hosts_other_replica = hosted.get(&shard).is_some_and(|entry| entry.replica != replica.id);
+            if !hosts_other_replica
                 && self.engine.shards.get(shard).is_none()
-                && self.may_begin(shard)
-                && let Err(error) = self.begin(shard, replica.id).await
+                && self.may_start(shard)
+                && let Err(error) = self.start_replica(shard, replica.id).await
             {
-                self.not_before.lock().insert(shard, Instant::now() + BEGIN_AGAIN);
+                self.start_retry_at
+                    .lock()
+                    .insert(shard, Instant::now() + START_RETRY_DELAY);
                 tracing::error!(%shard, replica = replica.id, error, "a replica could not be started");
             }
         }
-        for (shard, entry) in held {
+        for (shard, entry) in hosted {
             let wanted = placement.replicas_on(node).find(|(wanted, _)| *wanted == shard);
             match wanted {
                 Some((_, replica)) if replica.id == entry.replica && entry.joining && self.is_member(shard) => {
                     let (this, replica) = (Arc::clone(self), replica.id);
-                    self.on_disk(move || this.note_membership(shard, replica)).await;
+                    self.run_blocking(move || this.record_membership(shard, replica)).await;
                 }
                 Some((_, replica)) if replica.id == entry.replica => {}
                 // Numbers are never used twice: one below the next that is not in the placement is gone for good.
-                _ if entry.replica < placement.next_replica => self.end(shard).await,
+                _ if entry.replica < placement.next_replica => self.remove_replica(shard).await,
                 _ => {}
             }
         }
     }
 
-    fn may_begin(&self, shard: ShardId) -> bool {
-        let not_before = self.not_before.lock().get(&shard).copied();
-        not_before.is_none_or(|at| Instant::now() >= at)
+    fn may_start(&self, shard: ShardId) -> bool {
+        let start_retry_at = self.start_retry_at.lock().get(&shard).copied();
+        start_retry_at.is_none_or(|at| Instant::now() >= at)
     }
 
     fn is_member(&self, shard: ShardId) -> bool {
@@ -296,7 +297,7 @@ impl Reconciler {
 
     /// Notes that a replica is a member once its own rows say so. Consensus knows it before a snapshot is installed; a node that was
     /// killed in between would find a member without data, and not start again.
-    fn note_membership(&self, shard: ShardId, replica: u64) -> Result<(), String> {
+    fn record_membership(&self, shard: ShardId, replica: u64) -> Result<(), String> {
         let stored = self.engine.database.applied_state(shard);
         let Some(bytes) = stored.map_err(|fault| fault.to_string())? else {
             return Ok(());
@@ -311,7 +312,7 @@ impl Reconciler {
         self.hosted.joined(shard).map_err(|error| error.to_string())
     }
 
-    async fn begin(self: &Arc<Self>, shard: ShardId, replica: u64) -> Result<(), String> {
+    async fn start_replica(self: &Arc<Self>, shard: ShardId, replica: u64) -> Result<(), String> {
         // Only a replica that was never started may be empty.
         let origin = match self.hosted.all().get(&shard) {
             Some(entry) if !entry.joining => Origin::Known,
@@ -333,7 +334,7 @@ impl Reconciler {
     }
 
     /// Stops a replica that the shard has forgotten, and removes its data.
-    async fn end(self: &Arc<Self>, shard: ShardId) {
+    async fn remove_replica(self: &Arc<Self>, shard: ShardId) {
         tracing::info!(%shard, "removing a replica that has left its shard");
         if let Err(late) = self.engine.shards.remove(shard, STOP_TIME_MAX).await {
             tracing::error!(%late, "a removed replica has not stopped yet; its data is deleted once it does");
@@ -342,7 +343,7 @@ impl Reconciler {
         self.incoming.remove(shard).await;
         self.ports.observer.replaced(shard);
         let this = Arc::clone(self);
-        self.on_disk(move || {
+        self.run_blocking(move || {
             let held_by = this.engine.storage.wait_released(shard, STOP_TIME_MAX);
             if held_by > 0 {
                 return Err(format!("{held_by} tasks of the replica are still running"));
@@ -358,7 +359,7 @@ impl Reconciler {
         .await;
     }
 
-    pub(super) async fn on_disk(&self, work: impl FnOnce() -> Result<(), String> + Send + 'static) {
+    pub(super) async fn run_blocking(&self, work: impl FnOnce() -> Result<(), String> + Send + 'static) {
         let done = tokio::task::spawn_blocking(work).await;
         match done {
             Ok(Ok(())) => {}
@@ -368,55 +369,60 @@ impl Reconciler {
     }
 
     /// Tends the shards that this node leads; on the leader of the meta shard, decides what the placement becomes.
-    async fn lead(self: &Arc<Self>) {
+    async fn reconcile_leadership(self: &Arc<Self>) {
         let placement = self.engine.placement.load().clone();
         if leader_eligibility::is_unfit(&self.engine) {
             // First, and all at once where the disk stands still: what follows waits for it.
-            let stands_still = leader_eligibility::stands_still(&self.engine);
-            let most = if stands_still { usize::MAX } else { MOVES_MAX };
-            leading::give_away(&self.engine, &placement, most).await;
+            let is_disk_stalled = leader_eligibility::is_disk_stalled(&self.engine);
+            let limit = if is_disk_stalled {
+                usize::MAX
+            } else {
+                TRANSFERS_PER_ROUND_MAX
+            };
+            leading::shed_leadership(&self.engine, &placement, limit).await;
         }
-        let found = leading::tend(&self.engine, &placement).await;
-        let reported = placement::with_memberships(&placement, &found).or_else(|| self.with_own_address(&placement));
+        let memberships = leading::reconcile_membership(&self.engine, &placement).await;
+        let reported =
+            placement::with_memberships(&placement, &memberships).or_else(|| self.with_own_node_info(&placement));
         let leads_meta = self.engine.shards.get(ShardId::META).is_some_and(|meta| meta.leads());
         let next = reported.or_else(|| leads_meta.then(|| self.decide(&placement)).flatten());
         if let Some(next) = next {
-            if let Err(error) = self.change(&placement, next).await {
+            if let Err(error) = self.commit_placement(&placement, next).await {
                 tracing::debug!(?error, "the placement was not changed; retrying in the next round");
             }
             return;
         }
-        self.note_leaders();
+        self.record_leaders();
         let is_active = placement
             .node(self.engine.node)
             .is_some_and(|node| node.state == NodeState::Active);
-        let settled = |shard: ShardId| {
+        let may_transfer = |shard: ShardId| {
             let since = self.led_since.lock().get(&shard).map(|(_, since)| *since);
-            !is_active || since.is_some_and(|since| since.elapsed() > SETTLE_TIME)
+            !is_active || since.is_some_and(|since| since.elapsed() > REBALANCE_DELAY)
         };
-        let moved = leading::balance(&self.engine, &placement, settled, MOVES_MAX).await;
-        if moved.is_empty() && !is_active {
+        let transferred = leading::balance(&self.engine, &placement, may_transfer, TRANSFERS_PER_ROUND_MAX).await;
+        if transferred.is_empty() && !is_active {
             // Those that should lead instead cannot, and a drained node is to lead nothing.
-            leading::give_away(&self.engine, &placement, MOVES_MAX).await;
+            leading::shed_leadership(&self.engine, &placement, TRANSFERS_PER_ROUND_MAX).await;
         }
     }
 
     /// What the placement becomes. Only the leader of the meta shard decides.
-    fn decide(&self, now: &Placement) -> Option<Placement> {
+    fn decide(&self, current: &Placement) -> Option<Placement> {
         let health = |node| leader_eligibility::health(&self.engine, node);
         let monitor = self.engine.repair.monitor.read().clone();
         let next = repair::decide(
-            now,
+            current,
             &health,
             &monitor,
             self.engine.repair.is_paused.load(Ordering::Relaxed),
         );
         #[cfg(feature = "planted-bugs")]
-        let next = next.map(|next| super::planted::remove_before_add(now, next, &monitor));
+        let next = next.map(|next| super::planted::remove_before_add(current, next, &monitor));
         next
     }
 
-    fn note_leaders(&self) {
+    fn record_leaders(&self) {
         let mut led_since = self.led_since.lock();
         for handle in self.engine.shards.handles() {
             let leader = handle.status().leader.map_or(0, |(replica, _)| replica);
@@ -428,14 +434,14 @@ impl Reconciler {
     }
 
     /// After a start with another address, zone, weight or release.
-    fn with_own_address(&self, placement: &Placement) -> Option<Placement> {
+    fn with_own_node_info(&self, placement: &Placement) -> Option<Placement> {
         let mut next = placement.clone();
         let node = next.nodes.iter_mut().find(|node| node.id == self.engine.node)?;
         let formats = self.engine.formats;
-        let told = (&node.address, &node.zone, node.weight, node.formats);
-        let is_known = told == (&self.address, &self.zone, self.weight, formats);
+        let recorded = (&node.address, &node.zone, node.weight, node.formats);
+        let is_up_to_date = recorded == (&self.address, &self.zone, self.weight, formats);
         // One that the cluster has outgrown is about to end.
-        if is_known || !formats.contains(placement.format) {
+        if is_up_to_date || !formats.contains(placement.format) {
             return None;
         }
         (node.address, node.zone) = (self.address.clone(), self.zone.clone());
@@ -444,14 +450,14 @@ impl Reconciler {
         Some(next)
     }
 
-    async fn change(&self, now: &Placement, next: Placement) -> Result<(), CallError> {
-        let changed = change_placement(&self.engine, now, next).await?;
+    async fn commit_placement(&self, current: &Placement, next: Placement) -> Result<(), CallError> {
+        let changed = change_placement(&self.engine, current, next).await?;
         let learned = changed.clone();
-        let kept = self.engine.blocking(move |engine| {
+        let persisted = self.engine.blocking(move |engine| {
             engine.learn(&learned);
             Ok(())
         });
         // It is known at once, and its file may take as long as the disk stands still: shards have to be handed over then.
-        tokio::time::timeout(KEEP_TIME_MAX, kept).await.unwrap_or(Ok(()))
+        tokio::time::timeout(PERSIST_TIMEOUT, persisted).await.unwrap_or(Ok(()))
     }
 }

@@ -24,17 +24,17 @@ use super::{Peers, snapshots};
 use crate::engine::Engine;
 
 /// Messages that wait for room in one stream.
-const FRAMES_WAITING_MAX: usize = 4_096;
+const QUEUED_FRAMES_MAX: usize = 4_096;
 /// After a stream could not be opened, messages are refused this long without an attempt.
-const DOWN_TIME: Duration = Duration::from_millis(100);
+const RECONNECT_DELAY: Duration = Duration::from_millis(100);
 /// Messages in a row without any answer after which the stream is taken for dead and opened anew: a machine that went away
 /// without a word would else be noticed only by the keepalive.
-const SILENT_MAX: u32 = 16;
+const CONSECUTIVE_TIMEOUTS_MAX: u32 = 16;
 /// The timeouts must also span this long. The heartbeats of many shards time out together, and over a slow link they do
 /// so before the handshakes of a new connection can finish.
-const SILENT_TIME_MIN: Duration = Duration::from_secs(2);
+const UNRESPONSIVE_TIME_MIN: Duration = Duration::from_secs(2);
 /// Answers that are waited for; beyond it those that nobody waits for any more are forgotten.
-const PENDING_SWEEP: usize = 4_096;
+const PENDING_SWEEP_THRESHOLD: usize = 4_096;
 
 /// The network of one node.
 pub(crate) struct GrpcTransport {
@@ -42,17 +42,17 @@ pub(crate) struct GrpcTransport {
     links: Mutex<HashMap<NodeId, Arc<Link>>>,
     tasks: Tasks,
     /// At most one snapshot leaves the node at a time.
-    sending: Arc<Semaphore>,
+    snapshot_permit: Arc<Semaphore>,
     /// Set once the node has started.
     pub(crate) engine: OnceLock<Weak<Engine>>,
 }
 
-type Answer = oneshot::Receiver<Result<Bytes, TransportError>>;
+type ResponseReceiver = oneshot::Receiver<Result<Bytes, TransportError>>;
 
 /// Frames above this take their time on a slow wire.
 const SMALL_FRAME_BYTES: usize = 64 << 10;
 /// Most time that the frames of a link are given on top of what their senders wait.
-const BUSY_MAX: Duration = Duration::from_secs(20);
+const EXTRA_TIMEOUT_MAX: Duration = Duration::from_secs(20);
 
 /// The way to one other node.
 struct Link {
@@ -60,25 +60,25 @@ struct Link {
     /// Held until the node has installed what it was sent: it takes one snapshot at a time.
     snapshots: Arc<Semaphore>,
     state: Mutex<LinkState>,
-    numbers: AtomicU64,
+    next_number: AtomicU64,
 }
 
 #[derive(Default)]
 struct LinkState {
     stream: Option<(mpsc::Sender<ReplicaFrame>, CancellationToken)>,
     /// Timeouts since the last answer.
-    silent: u32,
+    consecutive_timeouts: u32,
     /// When the first of them occurred.
-    silent_since: Option<Instant>,
+    first_timeout_at: Option<Instant>,
     waiting: HashMap<u64, oneshot::Sender<Result<Bytes, TransportError>>>,
     /// Large frames without an answer, and what each may take at 8 Mbit/s. What openraft waits is meant for heartbeats: entries of
     /// megabytes that were given up after that would be sent again and again, and all behind them would wait.
-    large: VecDeque<(u64, Duration)>,
+    large_frames: VecDeque<(u64, Duration)>,
     /// When they may have arrived.
     busy_until: Option<Instant>,
     down_until: Option<(Instant, String)>,
     /// It was told in the log that the node does not answer.
-    told_down: bool,
+    logged_down: bool,
 }
 
 impl GrpcTransport {
@@ -87,7 +87,7 @@ impl GrpcTransport {
             peers,
             links: Mutex::new(HashMap::new()),
             tasks,
-            sending: Arc::new(Semaphore::new(1)),
+            snapshot_permit: Arc::new(Semaphore::new(1)),
             engine: OnceLock::new(),
         }
     }
@@ -99,14 +99,19 @@ impl GrpcTransport {
                 node,
                 snapshots: Arc::new(Semaphore::new(1)),
                 state: Mutex::default(),
-                numbers: AtomicU64::new(1),
+                next_number: AtomicU64::new(1),
             })
         }))
     }
 
     /// Hands a message over; the receiver hears of the answer, or of the end of the stream. The time is what the frames before
     /// this one and itself may take on the wire.
-    fn hand_over(&self, link: &Arc<Link>, target: &Target, frame: Frame) -> Result<(Answer, Duration), TransportError> {
+    fn enqueue(
+        &self,
+        link: &Arc<Link>,
+        target: &Target,
+        frame: Frame,
+    ) -> Result<(ResponseReceiver, Duration), TransportError> {
         let mut state = link.state.lock();
         if let Some((until, why)) = &state.down_until {
             if Instant::now() < *until {
@@ -114,7 +119,7 @@ impl GrpcTransport {
             }
             state.down_until = None;
         }
-        let number = link.numbers.fetch_add(1, Ordering::Relaxed);
+        let number = link.next_number.fetch_add(1, Ordering::Relaxed);
         let bytes = frame.body.len();
         let message = ReplicaFrame {
             number,
@@ -128,8 +133,8 @@ impl GrpcTransport {
         let stream = match &state.stream {
             Some((stream, _)) => stream.clone(),
             None => {
-                (state.silent, state.busy_until) = (0, None);
-                state.large.clear();
+                (state.consecutive_timeouts, state.busy_until) = (0, None);
+                state.large_frames.clear();
                 let opened = self.open(link, &target.member.address);
                 let stream = opened.0.clone();
                 state.stream = Some(opened);
@@ -139,25 +144,25 @@ impl GrpcTransport {
         stream
             .try_send(message)
             .map_err(|_| TransportError::Lost(format!("the stream to {} accepts no more messages", link.node)))?;
-        let (answered, answer) = oneshot::channel();
-        if state.waiting.len() >= PENDING_SWEEP {
+        let (responder, response) = oneshot::channel();
+        if state.waiting.len() >= PENDING_SWEEP_THRESHOLD {
             state.waiting.retain(|_, waiting| !waiting.is_closed());
         }
-        state.waiting.insert(number, answered);
-        Ok((answer, state.busy_for(number, bytes)))
+        state.waiting.insert(number, responder);
+        Ok((response, state.busy_for(number, bytes)))
     }
 
     /// Starts a stream. Messages may be put in at once; they leave when it is open.
     fn open(&self, link: &Arc<Link>, fallback: &str) -> (mpsc::Sender<ReplicaFrame>, CancellationToken) {
-        let (send, receive) = mpsc::channel(FRAMES_WAITING_MAX);
+        let (send, receive) = mpsc::channel(QUEUED_FRAMES_MAX);
         let (peers, link, fallback) = (Arc::clone(&self.peers), Arc::clone(link), fallback.to_owned());
-        let (ours, given_up) = (send.clone(), CancellationToken::new());
-        let end = given_up.clone();
+        let (own_sender, task_cancel) = (send.clone(), CancellationToken::new());
+        let cancel = task_cancel.clone();
         let stopping = self.tasks.stopping();
         self.tasks.spawn(Kind::Job, "stream to another node", async move {
             let why = tokio::select! {
                 why = run(&peers, &link, &fallback, receive) => why,
-                () = given_up.cancelled() => "no response for a long time".to_owned(),
+                () = task_cancel.cancelled() => "no response for a long time".to_owned(),
             };
             peers.forget(link.node);
             let waiting = {
@@ -165,42 +170,45 @@ impl GrpcTransport {
                 if state
                     .stream
                     .as_ref()
-                    .is_some_and(|(stream, _)| stream.same_channel(&ours))
+                    .is_some_and(|(stream, _)| stream.same_channel(&own_sender))
                 {
                     state.stream = None;
-                    state.down_until = Some((Instant::now() + DOWN_TIME, why.clone()));
+                    state.down_until = Some((Instant::now() + RECONNECT_DELAY, why.clone()));
                 }
-                let first = !std::mem::replace(&mut state.told_down, true);
+                let first = !std::mem::replace(&mut state.logged_down, true);
                 if first && !stopping.is_cancelled() {
                     tracing::warn!(node = %link.node, why, "another node is unreachable");
                 }
                 std::mem::take(&mut state.waiting)
             };
             tracing::debug!(node = %link.node, why, waiting = waiting.len(), "the stream to another node closed");
-            for (_, answered) in waiting {
-                let _ = answered.send(Err(TransportError::Lost(why.clone())));
+            for (_, responder) in waiting {
+                let _ = responder.send(Err(TransportError::Lost(why.clone())));
             }
         });
-        (send, end)
+        (send, cancel)
     }
 }
 
 impl LinkState {
     /// Counts a timeout. Returns whether the stream is now considered dead.
     fn record_timeout(&mut self, now: Instant) -> bool {
-        if self.silent == 0 {
-            self.silent_since = Some(now);
+        if self.consecutive_timeouts == 0 {
+            self.first_timeout_at = Some(now);
         }
-        self.silent += 1;
-        self.silent >= SILENT_MAX && self.silent_since.is_some_and(|since| now >= since + SILENT_TIME_MIN)
+        self.consecutive_timeouts += 1;
+        self.consecutive_timeouts >= CONSECUTIVE_TIMEOUTS_MAX
+            && self
+                .first_timeout_at
+                .is_some_and(|since| now >= since + UNRESPONSIVE_TIME_MIN)
     }
 
     /// An answer: what was handed over before the frame has arrived, too.
-    fn arrived(&mut self, number: u64) {
-        while self.large.front().is_some_and(|(large, _)| *large <= number) {
-            self.large.pop_front();
+    fn record_arrival(&mut self, number: u64) {
+        while self.large_frames.front().is_some_and(|(oldest, _)| *oldest <= number) {
+            self.large_frames.pop_front();
         }
-        let left: Duration = self.large.iter().map(|(_, time)| *time).sum();
+        let left: Duration = self.large_frames.iter().map(|(_, time)| *time).sum();
         let latest = Instant::now() + left;
         self.busy_until = self
             .busy_until
@@ -219,9 +227,9 @@ impl LinkState {
             _ => Duration::ZERO,
         };
         if !own.is_zero() {
-            self.large.push_back((number, own));
+            self.large_frames.push_back((number, own));
         }
-        let busy = (before + own).min(BUSY_MAX);
+        let busy = (before + own).min(EXTRA_TIMEOUT_MAX);
         self.busy_until = (!busy.is_zero()).then(|| now + busy);
         busy
     }
@@ -234,9 +242,9 @@ impl Link {
             return;
         }
         if state.record_timeout(Instant::now())
-            && let Some((_, end)) = &state.stream
+            && let Some((_, cancel)) = &state.stream
         {
-            end.cancel();
+            cancel.cancel();
         }
     }
 }
@@ -247,34 +255,34 @@ async fn run(peers: &Peers, link: &Link, fallback: &str, frames: mpsc::Receiver<
         Ok(client) => client,
         Err(error) => return error.to_string(),
     };
-    let mut answers = match client.replicate(ReceiverStream::new(frames)).await {
-        Ok(answers) => answers.into_inner(),
+    let mut responses = match client.replicate(ReceiverStream::new(frames)).await {
+        Ok(responses) => responses.into_inner(),
         Err(status) => return status.message().to_owned(),
     };
     loop {
-        match answers.next().await {
-            Some(Ok(answer)) => answered(link, answer),
+        match responses.next().await {
+            Some(Ok(response)) => dispatch_response(link, response),
             Some(Err(status)) => return status.message().to_owned(),
             None => return "the other node closed the stream".to_owned(),
         }
     }
 }
 
-fn answered(link: &Link, answer: ReplicaAnswer) {
+fn dispatch_response(link: &Link, response: ReplicaAnswer) {
     let waiting = {
         let mut state = link.state.lock();
-        state.silent = 0;
-        if std::mem::take(&mut state.told_down) {
+        state.consecutive_timeouts = 0;
+        if std::mem::take(&mut state.logged_down) {
             tracing::info!(node = %link.node, "another node is reachable again");
         }
-        state.arrived(answer.number);
-        state.waiting.remove(&answer.number)
+        state.record_arrival(response.number);
+        state.waiting.remove(&response.number)
     };
     let Some(waiting) = waiting else { return };
-    let result = if answer.refused.is_empty() {
-        Ok(Bytes::from(answer.body))
+    let result = if response.refused.is_empty() {
+        Ok(Bytes::from(response.body))
     } else {
-        Err(TransportError::Unreachable(answer.refused))
+        Err(TransportError::Unreachable(response.refused))
     };
     // Whoever asked may have given up.
     let _ = waiting.send(result);
@@ -293,10 +301,10 @@ impl Transport for GrpcTransport {
             return Box::pin(async { Err(TransportError::Unreachable(why.to_owned())) });
         }
         let link = self.link(target.member.node());
-        let handed_over = self.hand_over(&link, target, frame);
+        let enqueued = self.enqueue(&link, target, frame);
         Box::pin(async move {
-            let (answer, busy) = handed_over?;
-            match tokio::time::timeout(timeout + busy, answer).await {
+            let (response, busy) = enqueued?;
+            match tokio::time::timeout(timeout + busy, response).await {
                 Ok(Ok(result)) => result,
                 Ok(Err(_)) => Err(TransportError::Lost("the stream has ended".to_owned())),
                 Err(_) => {
@@ -319,15 +327,19 @@ impl Transport for GrpcTransport {
             let why = "this replica is damaged or has left, so another sends the snapshot";
             return Box::pin(async { Err(TransportError::Unreachable(why.to_owned())) });
         }
-        let (peers, sending, target) = (Arc::clone(&self.peers), Arc::clone(&self.sending), target.clone());
+        let (peers, snapshot_permit, target) = (
+            Arc::clone(&self.peers),
+            Arc::clone(&self.snapshot_permit),
+            target.clone(),
+        );
         let link = self.link(target.member.node());
         Box::pin(async move {
-            let at_node = tokio::time::timeout(timeout, link.snapshots.acquire()).await;
-            let _at_node = at_node.map_err(|_| TransportError::Timeout { after: timeout })?;
-            let turn = tokio::time::timeout(timeout, sending.acquire_owned()).await;
-            let turn = turn.map_err(|_| TransportError::Timeout { after: timeout })?;
-            let turn = turn.map_err(|_| TransportError::Lost("the node is stopping".to_owned()))?;
-            snapshots::send(&peers, &target, frame, &files, (turn, timeout)).await
+            let peer_permit = tokio::time::timeout(timeout, link.snapshots.acquire()).await;
+            let _peer_permit = peer_permit.map_err(|_| TransportError::Timeout { after: timeout })?;
+            let permit = tokio::time::timeout(timeout, snapshot_permit.acquire_owned()).await;
+            let permit = permit.map_err(|_| TransportError::Timeout { after: timeout })?;
+            let permit = permit.map_err(|_| TransportError::Lost("the node is stopping".to_owned()))?;
+            snapshots::send(&peers, &target, frame, &files, (permit, timeout)).await
         })
     }
 }
@@ -349,20 +361,20 @@ mod tests {
         );
         let second = link.busy_for(4, 1_000_000);
         assert!(second > first, "{second:?}");
-        link.arrived(3);
+        link.record_arrival(3);
         let left = link.busy_for(5, 1_000);
         assert!(left <= first && left > first / 2, "{left:?}: the first one has arrived");
-        assert_eq!(link.busy_for(6, 100_000_000), BUSY_MAX);
-        link.arrived(6);
+        assert_eq!(link.busy_for(6, 100_000_000), EXTRA_TIMEOUT_MAX);
+        link.record_arrival(6);
         assert_eq!(link.busy_for(7, 1_000), Duration::ZERO);
     }
 
     #[test]
     fn a_burst_of_timeouts_does_not_close_a_stream_but_lasting_silence_does() {
         let (mut link, now) = (LinkState::default(), Instant::now());
-        for _ in 0..4 * SILENT_MAX {
+        for _ in 0..4 * CONSECUTIVE_TIMEOUTS_MAX {
             assert!(!link.record_timeout(now));
         }
-        assert!(link.record_timeout(now + SILENT_TIME_MIN));
+        assert!(link.record_timeout(now + UNRESPONSIVE_TIME_MIN));
     }
 }

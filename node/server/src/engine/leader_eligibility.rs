@@ -17,7 +17,7 @@ const UNFIT_FOR: Duration = Duration::from_secs(60);
 const TOO_SMALL_FOR: Duration = Duration::from_secs(600);
 
 /// Whether the disk stands still: no write to the log ends.
-pub(crate) fn stands_still(engine: &Engine) -> bool {
+pub(crate) fn is_disk_stalled(engine: &Engine) -> bool {
     engine.storage.log_writing_for() > LOG_WRITE_MAX
 }
 
@@ -27,8 +27,8 @@ pub(crate) fn is_unfit(engine: &Engine) -> bool {
     let mut since = engine.unfit_at.lock();
     // Another copy is whole.
     let is_damaged = engine.database.unreadable().is_some() || !engine.database.damage().all().is_empty();
-    let is_off = engine.clock_ahead_ms.load(Ordering::Relaxed) != 0;
-    if is_damaged || is_off || stands_still(engine) || engine.database.is_below_reserve().unwrap_or(true) {
+    let is_clock_ahead = engine.clock_ahead_ms.load(Ordering::Relaxed) != 0;
+    if is_damaged || is_clock_ahead || is_disk_stalled(engine) || engine.database.is_below_reserve().unwrap_or(true) {
         *since = Some(Instant::now());
     }
     since.is_some_and(|at| at.elapsed() < UNFIT_FOR)
@@ -61,10 +61,10 @@ pub(crate) fn is_unfit_to_lead(engine: &Engine) -> bool {
 /// In a partial partition, a leader may reach this node although this node reaches too few others to lead.
 fn lacks_quorum(engine: &Engine) -> bool {
     let (silent, placement) = (engine.silent_nodes(), engine.placement.load());
-    let mut held = placement
+    let mut hosted = placement
         .replicas_on(engine.node)
         .filter_map(|(shard, _)| placement.shard(shard));
-    held.any(|shard| {
+    hosted.any(|shard| {
         let unreachable = shard.replicas.iter().filter(|replica| silent.contains(&replica.node));
         2 * unreachable.count() > shard.replicas.len()
     })

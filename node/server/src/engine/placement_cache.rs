@@ -13,21 +13,21 @@ use waggle_proto::log::{RowKind, decode_row, encode_row};
 
 /// See the module.
 pub(crate) struct PlacementCache {
-    now: ArcSwap<Placement>,
+    current: ArcSwap<Placement>,
     version: watch::Sender<u64>,
     file: PathBuf,
     /// One writer of the file at a time.
-    writing: Mutex<()>,
+    write_lock: Mutex<()>,
 }
 
 impl PlacementCache {
     pub(crate) fn new(placement: Placement, file: PathBuf) -> Self {
         let (version, _) = watch::channel(placement.version);
         Self {
-            now: ArcSwap::from_pointee(placement),
+            current: ArcSwap::from_pointee(placement),
             version,
             file,
-            writing: Mutex::new(()),
+            write_lock: Mutex::new(()),
         }
     }
 
@@ -44,24 +44,24 @@ impl PlacementCache {
     }
 
     pub(crate) fn load(&self) -> Guard<Arc<Placement>> {
-        self.now.load()
+        self.current.load()
     }
 
     /// Takes a placement if it is newer. Blocks on the file.
     pub(crate) fn learn(&self, placement: &Placement) -> Result<bool, IdentityError> {
-        let _writing = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
-        let known = self.now.load();
-        if placement.cluster != known.cluster || placement.version <= known.version {
+        let _write_lock = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let cached = self.current.load();
+        if placement.cluster != cached.cluster || placement.version <= cached.version {
             return Ok(false);
         }
-        self.now.store(Arc::new(placement.clone()));
+        self.current.store(Arc::new(placement.clone()));
         self.version.send_replace(placement.version);
-        self.keep(placement)?;
+        self.persist(placement)?;
         Ok(true)
     }
 
     /// Writes the file. Blocks.
-    pub(crate) fn keep(&self, placement: &Placement) -> Result<(), IdentityError> {
+    pub(crate) fn persist(&self, placement: &Placement) -> Result<(), IdentityError> {
         identity::write(
             &self.file,
             &encode_row(&Row::Placement(placement.clone())),

@@ -66,7 +66,7 @@ impl Engine {
         }
         NodeFindings {
             round_trip_ms,
-            is_disk_stopped: self.database.fault().is_some() || super::leader_eligibility::stands_still(self),
+            is_disk_stopped: self.database.fault().is_some() || super::leader_eligibility::is_disk_stalled(self),
             sync_ms: self.database.fastest_sync_ms(),
             reserve_bytes: self.database.reserve_bytes(),
             embedding_failure: self.embedder.recent_failure().unwrap_or_default(),

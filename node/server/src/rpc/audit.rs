@@ -130,7 +130,7 @@ impl Target<'_> {
 
     async fn propose(&self, principal: Principal, step: Step) -> Result<(), CallError> {
         // A proposal stays in memory until it is on disk.
-        if leader_eligibility::stands_still(self.engine) {
+        if leader_eligibility::is_disk_stalled(self.engine) {
             let retry_after = std::time::Duration::from_secs(1);
             return Err(CallError::unavailable("the leader's disk is stalled", retry_after));
         }

@@ -216,7 +216,7 @@ impl MetaService for MetaCalls {
             applied_index_min,
         } = request.into_inner();
         let tenants = tenants.iter().filter_map(|tenant| tenant.parse().ok()).collect();
-        crate::cluster::get_ready(&self.engine, ShardId(shard), tenants, applied_index_min).await?;
+        crate::cluster::prepare_transfer(&self.engine, ShardId(shard), tenants, applied_index_min).await?;
         Ok(Response::new(ReadIndexesReply {}))
     }
 

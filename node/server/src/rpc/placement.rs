@@ -21,7 +21,7 @@ use waggle_proto::wire::{
 };
 use waggle_shard::Proposal;
 
-use crate::cluster::{READY_TIME_MAX, best_of, hand_over};
+use crate::cluster::{PREPARE_TIMEOUT, best_target, transfer_leadership};
 use crate::engine::{Engine, leader_eligibility};
 use crate::error::CallError;
 
@@ -315,15 +315,15 @@ pub(super) async fn transfer_leader(
     }
     // Asleep it does not know who answers.
     shard.wake(TRANSFER_TIME_MAX).await?;
-    let Some(to) = best_of(&shard, &among) else {
+    let Some(to) = best_target(&shard, &among) else {
         // Not "try again elsewhere": this is the leader, and only the caller can choose another voter.
         return Err(CallError::invalid(
             "to_node",
             "has no voter that responds to the leader; nothing was done",
         ));
     };
-    let ready_by = tokio::time::Instant::now() + READY_TIME_MAX;
-    let took = hand_over(engine, &shard, to, ready_by, TRANSFER_TIME_MAX).await?;
+    let ready_by = tokio::time::Instant::now() + PREPARE_TIMEOUT;
+    let took = transfer_leadership(engine, &shard, to, ready_by, TRANSFER_TIME_MAX).await?;
     let leader = shard.status().leader.map_or(0, |(_, member)| member.node);
     Ok(TransferLeaderReply {
         leader_node: leader,
