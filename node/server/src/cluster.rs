@@ -1,5 +1,7 @@
-//! What makes several nodes one cluster: what a node knows of the others, how it reaches them, how replicas talk, and
-//! the work that turns a placement into replicas, votes and leaders.
+//! Joins nodes into a cluster: peer discovery and health probes, the Raft transport, snapshot transfer and moves.
+//!
+//! The placement, stored in the meta shard, is the desired state. Level-triggered reconciliation brings each node's replicas, and
+//! each shard's voters and leader, in line with it.
 
 mod change;
 mod disks;

@@ -1,8 +1,11 @@
-//! Handing a shard over to a node that is ready for it.
+//! Leadership transfer (Raft's TimeoutNow), preceded by a step that warms the target's caches.
 //!
-//! Writes and searches need the recall index of their tenant, and a new leader may have none, or one of long ago. To read it
-//! takes a large tenant's node seconds in which its processors have little time for anything else. So the heir reads the indexes
-//! that are in use here before it gets the office, while this node still serves.
+//! Writes and searches need their tenant's recall index, and a follower's copy may be missing or stale. Loading the index of a
+//! large tenant takes most of a node's CPU for seconds. The leader therefore has the target load the indexes in use before the
+//! transfer, and keeps serving meanwhile.
+//!
+//! Once the target has been asked to prepare, the transfer starts only if the target has acknowledged the log as it was at that
+//! request. A caller whose deadline has already passed skips both the preparation and this check.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -21,27 +24,28 @@ use super::leading::is_responsive;
 use crate::engine::Engine;
 use crate::error::CallError;
 
-/// Longest time in which an heir may get ready. It goes on getting ready after that, with the office. Short enough that the
-/// transfer still fits into what a node that ends has for handing over, and an operator's call.
+/// How long the leader waits for the target to prepare. After that, the target finishes loading its indexes as the leader. It is
+/// short enough for the transfer to fit into a node's shutdown timeout, and into the deadline of an operator's call.
 pub(crate) const PREPARE_TIMEOUT: Duration = Duration::from_secs(2);
-/// Indexes that an heir is asked to read, those that were used last.
+/// Maximum number of indexes that the target preloads. The most recently used ones are chosen.
 const INDEXES_MAX: usize = 16;
-/// Changes that the index of an heir may lack.
+/// A preloaded index may lag by this many changes.
 const INDEX_LAG_MAX: usize = 8;
-/// How often it is brought up to date at most: with a busy tenant it is never level.
+/// Maximum number of catch-up passes over an index. The index of a busy tenant never catches up completely.
 const CATCH_UP_ROUNDS_MAX: usize = 5;
-/// An index that nobody used for so long is not worth the room that it takes from others.
+/// An index that was unused for this long is not preloaded: it is not worth evicting other indexes for.
 const USED_WITHIN: Duration = Duration::from_secs(60);
-/// How often an heir looks whether it has applied what the leader has.
+/// How often the target polls its applied index, and the leader polls the target's match index.
 const APPLIED_POLL: Duration = Duration::from_millis(2);
-/// How often the leader looks whether its heir is still there.
+/// How often the leader checks that the target is still responsive.
 const LIVENESS_POLL: Duration = Duration::from_millis(100);
-/// When one that lacks entries may be asked again.
+/// The retry delay that a lagging target returns.
 const LAGGING_RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// Hands the office to another voter once it is ready, or at `ready_by`. Gives how long nobody led. Does nothing if the heir
-/// does not answer any more, is about to end, or still lacks what is in the log now: nobody would lead until it has that, or until
-/// an election.
+/// Transfers leadership to the voter `target` once it has prepared, or at `ready_by`. Returns how long the shard was leaderless.
+///
+/// Fails without starting the transfer if, during the preparation, the target stops responding, is shutting down, or does not catch
+/// up with the current end of the log. The shard would otherwise be leaderless until the target catches up, or until an election.
 pub(crate) async fn transfer_leadership(
     engine: &Engine,
     handle: &ShardHandle,
@@ -67,7 +71,7 @@ pub(crate) async fn transfer_leadership(
         };
         match response {
             Ok(Ok(_)) => {}
-            // An earlier version, which takes the office as it is.
+            // The target runs an older release without this call, and takes over with cold caches.
             Ok(Err(status)) if status.code() == Code::Unimplemented => {}
             Ok(Err(status)) => {
                 tracing::warn!(shard = %handle.shard(), heir = target, %status, "leadership transfer failed: the target did not take over; choosing another");
@@ -77,7 +81,7 @@ pub(crate) async fn transfer_leadership(
                 tracing::info!(shard = %handle.shard(), "the leadership transfer target is still loading its indexes")
             }
         }
-        // What it has applied may still be on its way to its disk.
+        // The target may have applied entries that it has not yet synced and acknowledged.
         while handle.followers().get(&target).and_then(|follower| follower.matched) < Some(last) {
             if Instant::now() >= ready_by {
                 tracing::info!(shard = %handle.shard(), heir = target, last, "leadership transfer aborted: the target did not catch up in time");
@@ -89,15 +93,16 @@ pub(crate) async fn transfer_leadership(
     handle.transfer_leader(target, transfer_timeout).await
 }
 
-/// Ends when a follower has acknowledged nothing for a while.
+/// Returns once the follower has stopped acknowledging appends and heartbeats.
 async fn wait_until_unresponsive(handle: &ShardHandle, follower: u64) {
     while handle.followers().get(&follower).is_some_and(is_responsive) {
         tokio::time::sleep(LIVENESS_POLL).await;
     }
 }
 
-/// Reads an index until it lacks next to nothing. Each round brings what came during the one before, which is less: the first write of
-/// the new leader finds little to read, and all others wait for that.
+/// Loads a tenant's indexes until they have almost caught up. Each pass reads the changes that arrived during the previous one, so
+/// the passes get shorter. This leaves little for the new leader's first write to load, which matters because all other writes wait
+/// for it.
 async fn preload_indexes(engine: &Arc<Engine>, shard: ShardId, tenant: &TenantId) -> Result<(), CallError> {
     let covers = crate::jobs::in_use(engine, shard, tenant.clone()).await?;
     for cover in std::iter::repeat_n(&covers, CATCH_UP_ROUNDS_MAX).flatten() {
@@ -108,8 +113,10 @@ async fn preload_indexes(engine: &Arc<Engine>, shard: ShardId, tenant: &TenantId
     Ok(())
 }
 
-/// What the heir does: it applies what the leader has now, and reads the indexes of these tenants, or what they lack. Refused by a node
-/// that is about to end: it has looked through what it leads, and would take this shard along.
+/// Runs on the transfer target: waits until it has applied `applied_index_min`, then loads or updates the indexes of `tenants`.
+///
+/// A node that is shutting down refuses. It has already looked for the shards that it leads, so it would exit as the leader of this
+/// one.
 pub(crate) async fn prepare_transfer(
     engine: &Arc<Engine>,
     shard: ShardId,
@@ -132,7 +139,7 @@ pub(crate) async fn prepare_transfer(
         }
         tokio::time::sleep(APPLIED_POLL).await;
     }
-    // The last used one last, so that it is the last to make room for others.
+    // Load the most recently used index last, so that it is the last to be evicted.
     let tenants: Vec<TenantId> = tenants.into_iter().take(INDEXES_MAX).collect();
     stream::iter(tenants.into_iter().rev())
         .for_each(|tenant| async move {

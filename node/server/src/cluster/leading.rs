@@ -1,5 +1,10 @@
-//! What the leader of a shard does besides leading: it makes the membership what the placement says, reports what it
-//! became, and hands its office to the node that should have it.
+//! The leader's part of reconciliation: Raft membership changes, and the choice of when and where to transfer leadership.
+//!
+//! Reconciliation is level-triggered. Each round compares a shard's membership with the placement and takes at most one step, so a
+//! failed step needs no rollback. A shard that needs no step reports its membership, for the placement to record.
+//!
+//! Leadership moves when this node leaves the voters, is unhealthy, drained or shutting down, or is not the preferred leader. Only
+//! a responsive follower is chosen as the target.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,26 +23,28 @@ use super::leader_transfer::{PREPARE_TIMEOUT, transfer_leadership};
 use crate::engine::repair::LAG_MAX;
 use crate::engine::{Engine, leader_eligibility};
 
-/// Shards that are looked after at the same time.
+/// Number of shards that are reconciled or transferred concurrently.
 const CONCURRENCY: usize = 16;
-/// Longest time of one step.
+/// Timeout of one step of a membership change.
 const STEP_TIMEOUT: Duration = Duration::from_secs(10);
-/// A follower that acknowledged nothing for this long is not given an office.
+/// A follower that has acknowledged nothing for this long is unresponsive, and is not chosen as a transfer target. Also the timeout
+/// of an eligibility query, and of waking a shard at shutdown.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(1_000);
-/// How long a node that stops waits for others to say whether they would lead.
+/// How long a node that is shutting down waits for the other nodes to report whether they are eligible to lead.
 const SHUTDOWN_STATUS_TIMEOUT: Duration = Duration::from_millis(300);
-/// Voters that a node which stops tries to hand a shard to.
+/// Number of transfer attempts for each shard in one pass at shutdown.
 const SHUTDOWN_ATTEMPTS_MAX: usize = 2;
-/// How long a node that stops serves on while others read its indexes. In a rolling restart those have just been restarted, too, and
-/// have none: without this time all writes of a large tenant wait for its index.
+/// How long a node that is shutting down keeps serving while the targets preload its indexes. In a rolling restart the targets have
+/// just restarted and have cold caches. Without this wait, all writes of a large tenant would block until its index is loaded.
 const SHUTDOWN_PREPARE_TIMEOUT: Duration = Duration::from_secs(8);
-/// How often, and when, a node that stops looks for shards that it still leads: others may have given it one meanwhile.
+/// How many more times a node that is shutting down checks for shards that it leads, and the delay before each check. Another node
+/// may have transferred leadership to it in the meantime.
 const SHUTDOWN_RECHECKS: usize = 2;
 const SHUTDOWN_RECHECK_DELAY: Duration = Duration::from_millis(25);
-/// Longest time of a handover.
+/// Timeout of the Raft leadership transfer itself, excluding the target's preparation.
 pub(crate) const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Works on every shard that this node leads, and gives what their memberships are now.
+/// Takes the next membership step in every shard that this node leads. Returns the memberships of the shards that needed none.
 pub(crate) async fn reconcile_membership(engine: &Arc<Engine>, placement: &Arc<Placement>) -> Vec<Membership> {
     stream::iter(engine.shards.handles())
         .map(|handle| reconcile_shard(engine, handle, Arc::clone(placement)))
@@ -68,7 +75,7 @@ async fn reconcile_shard(engine: &Engine, handle: ShardHandle, placement: Arc<Pl
     };
     let shard = status.shard;
     let Some(step) = placement::step(&placement, shard, &leading) else {
-        // Who leads without a majority may have been replaced, and tell of members of long ago.
+        // A leader without a quorum may have been deposed, and would report a stale membership.
         return (!status.is_joint && status.is_led).then_some(Membership {
             shard,
             voters: status.voters,
@@ -76,7 +83,7 @@ async fn reconcile_shard(engine: &Engine, handle: ShardHandle, placement: Arc<Pl
         });
     };
     tracing::info!(%shard, ?step, "change the membership");
-    // So that followers are heard: what they last acknowledged may be long ago.
+    // Wake a dormant shard to get fresh acknowledgements: the followers' last ones may be old.
     let _ = handle.wake(STEP_TIMEOUT).await;
     let outcome = match step {
         Step::AddLearner(replica) => {
@@ -87,7 +94,7 @@ async fn reconcile_shard(engine: &Engine, handle: ShardHandle, placement: Arc<Pl
                 .await
                 .map_err(|error| error.to_string())
         }
-        // A majority that does not answer would end the shard's writes, and no later change could mend it.
+        // Without a responsive majority of the new voters, the shard could commit neither writes nor a change that repairs it.
         Step::SetVoters(voters) if !status.half_changed && !could_commit(&handle, &voters) => {
             Err("a majority of the new voters is unreachable or lagging".to_owned())
         }
@@ -114,7 +121,7 @@ async fn reconcile_shard(engine: &Engine, handle: ShardHandle, placement: Arc<Pl
         }
     };
     if let Err(error) = outcome {
-        // The next round looks again, and goes on from whatever was reached.
+        // The next round resumes from whichever membership was reached.
         tracing::warn!(%shard, error, "the membership change failed");
     }
     None
@@ -129,7 +136,7 @@ fn is_caught_up(status: &Status, follower: &Follower) -> bool {
     follower.matched.is_some_and(|matched| matched + LAG_MAX >= last)
 }
 
-/// Whether this leader and followers that answer would be a majority of `voters`.
+/// Whether this leader and its responsive, caught-up followers form a majority of `voters`.
 fn could_commit(handle: &ShardHandle, voters: &[u64]) -> bool {
     let (status, followers) = (handle.status(), handle.followers());
     let ready = voters.iter().filter(|replica| {
@@ -143,8 +150,8 @@ pub(super) fn is_responsive(follower: &Follower) -> bool {
     follower.heard_ago.is_some_and(|ago| ago < RESPONSE_TIMEOUT)
 }
 
-/// Of these, the replica that answers and has most of the log. One that does not answer would leave the shard without a
-/// leader until an election.
+/// Returns the responsive replica in `among` with the highest match index. A transfer to an unresponsive one would leave the shard
+/// leaderless until an election.
 pub(crate) fn best_target(handle: &ShardHandle, among: &[u64]) -> Option<u64> {
     let followers = handle.followers();
     among
@@ -155,7 +162,8 @@ pub(crate) fn best_target(handle: &ShardHandle, among: &[u64]) -> Option<u64> {
         .map(|(replica, _)| replica)
 }
 
-/// Which nodes would keep an office that they are given, asked once for each in a round.
+/// Caches which nodes are eligible to lead, so that each is queried once per pass. An ineligible node would only shed the
+/// leadership again.
 struct TransferTargets<'a> {
     engine: &'a Engine,
     placement: &'a Placement,
@@ -195,9 +203,9 @@ async fn query_eligibility(engine: &Engine, placement: &Placement, node: NodeId,
     matches!(response, Ok(Ok(status)) if !status.get_ref().unfit_to_lead)
 }
 
-/// Hands over what this node leads, at most `most` shards, to whoever is better off: because its disk is full or stands
-/// still, or because it is being drained. A shard stays where no other node would take it. Gives how many were handed
-/// over.
+/// Transfers the leadership of at most `limit` shards to healthier nodes, because this node is unfit to lead (for example, its disk
+/// is full or stalled) or is being drained. A shard without an eligible target stays here. Returns the number of transfers
+/// attempted.
 pub(crate) async fn shed_leadership(engine: &Arc<Engine>, placement: &Placement, limit: usize) -> usize {
     let is_disk_stalled = leader_eligibility::is_disk_stalled(engine);
     let mut targets = TransferTargets::new(engine, placement);
@@ -221,7 +229,8 @@ pub(crate) async fn shed_leadership(engine: &Arc<Engine>, placement: &Placement,
             }
         }
         if engine.stands_aside(&handle) {
-            // It serves nobody meanwhile, so any sound voter is better, and none is waited for.
+            // This replica is corrupt and serves no requests. Any intact voter is a better leader, so do not wait for it to
+            // prepare.
             let intact = engine.sound_successors(&handle);
             candidates.retain(|replica| intact.contains(replica));
             candidates = if candidates.is_empty() { intact } else { candidates };
@@ -231,7 +240,7 @@ pub(crate) async fn shed_leadership(engine: &Arc<Engine>, placement: &Placement,
             continue;
         }
         if handle.is_dormant() {
-            // Asleep it does not know who answers; the next round does.
+            // A dormant leader does not know which followers are responsive. Wake it, and decide in the next round.
             let _ = handle.wake(TRANSFER_TIMEOUT).await;
             continue;
         }
@@ -240,7 +249,8 @@ pub(crate) async fn shed_leadership(engine: &Arc<Engine>, placement: &Placement,
             .voters
             .iter()
             .filter(|voter| followers.get(voter).is_some_and(is_responsive));
-        // A disk that stands still keeps no vote: without this node nobody would be elected, and here reads may still work.
+        // With a stalled disk this node cannot persist a vote, so the other voters must form a majority by themselves. If they
+        // cannot, no leader would be elected, whereas this one may still serve reads.
         if is_disk_stalled && 2 * others.count() <= status.voters.len() {
             continue;
         }
@@ -252,7 +262,7 @@ pub(crate) async fn shed_leadership(engine: &Arc<Engine>, placement: &Placement,
     }
     let count = transfers.len();
     let ready_by = if is_urgent { Instant::now() } else { ready_by() };
-    // Side by side: where the disk stands still, none of them hears that it has worked.
+    // Run the transfers concurrently: with a stalled disk this node does not see them succeed, so each runs until its timeout.
     stream::iter(transfers)
         .map(|(handle, target)| async move {
             let outcome = transfer_leadership(engine, &handle, target, ready_by, TRANSFER_TIMEOUT).await;
@@ -265,7 +275,8 @@ pub(crate) async fn shed_leadership(engine: &Arc<Engine>, placement: &Placement,
     count
 }
 
-/// Hands the shards to their preferred leaders whose turn it is, at most `most`. Gives those that were handed over.
+/// Transfers shards for which `may_transfer` is true to their preferred leaders, with at most `limit` attempts. Returns the shards
+/// that were transferred.
 pub(crate) async fn balance(
     engine: &Arc<Engine>,
     placement: &Placement,
@@ -275,7 +286,7 @@ pub(crate) async fn balance(
     let preferred = placement::preferred_leaders(placement);
     let mut targets = TransferTargets::new(engine, placement);
     let (mut tried, mut transferred) = (0, Vec::new());
-    // One for all of a round: the next one has other things to look after.
+    // All transfers of a round share one deadline, so that they do not delay the next round's other work.
     let ready_by = ready_by();
     for handle in engine.shards.handles() {
         let status = handle.status();
@@ -286,12 +297,12 @@ pub(crate) async fn balance(
         if !is_misplaced || status.is_joint || !status.voters.contains(&replica) || !may_transfer(status.shard) {
             continue;
         }
-        // Asked first, so that a node with a full disk does not keep its sleeping shards awake.
+        // Check this before waking the shard, or a preferred leader with a full disk would keep its shards from staying dormant.
         if !targets.is_eligible(node).await {
             continue;
         }
         if status.dormant {
-            // Asleep it does not know who answers; the next round does.
+            // A dormant leader does not know which followers are responsive. Wake it, and decide in the next round.
             let _ = handle.wake(TRANSFER_TIMEOUT).await;
             continue;
         }
@@ -310,7 +321,7 @@ pub(crate) async fn balance(
             }
             Err(error) => tracing::warn!(shard = %status.shard, to = %node, %error, "leadership transfer failed"),
         }
-        // Whoever comes last would be given its office without a look.
+        // After the deadline, further targets would become leaders without preparation or a check that they have caught up.
         if tried >= limit || Instant::now() >= ready_by {
             break;
         }
@@ -318,11 +329,11 @@ pub(crate) async fn balance(
     transferred
 }
 
-/// Hands every shard to somebody else, because this node is about to stop. Gives how many stayed.
+/// Transfers the leadership of every shard to other nodes before shutdown. Returns the number of shards whose transfer failed.
 pub(crate) async fn transfer_all_for_shutdown(engine: &Arc<Engine>) -> usize {
-    // From now on nobody hands anything back.
+    // This node reports itself as unfit to lead from here on, so that other nodes do not transfer leadership back.
     engine.leaving.store(true, Ordering::Relaxed);
-    // One for all: whoever stops this node waits for it.
+    // All shards share one deadline, because the operator or supervisor is waiting for this node to exit.
     let ready_by = Instant::now() + SHUTDOWN_PREPARE_TIMEOUT;
     let mut remaining = transfer_led_shards(engine, ready_by).await;
     for _ in 0..SHUTDOWN_RECHECKS {
@@ -332,7 +343,7 @@ pub(crate) async fn transfer_all_for_shutdown(engine: &Arc<Engine>) -> usize {
     remaining
 }
 
-/// Hands over what this node leads at the moment. Gives how many shards stayed.
+/// Transfers the shards that this node currently leads. Returns the number of shards whose transfer failed.
 async fn transfer_led_shards(engine: &Arc<Engine>, ready_by: Instant) -> usize {
     let placement = engine.placement.load().clone();
     let led: Vec<ShardHandle> = engine.shards.handles().into_iter().filter(ShardHandle::leads).collect();
@@ -359,7 +370,7 @@ async fn transfer_led_shards(engine: &Arc<Engine>, ready_by: Instant) -> usize {
     stream::iter(led)
         .map(|handle| async move {
             let status = handle.status();
-            // Without a quorum there is no heir either.
+            // The error can be ignored: if waking fails for lack of a quorum, there is no usable target either.
             let _ = handle.wake(RESPONSE_TIMEOUT).await;
             let is_willing = |replica: &u64| {
                 let member = status.members.get(replica);
@@ -367,7 +378,7 @@ async fn transfer_led_shards(engine: &Arc<Engine>, ready_by: Instant) -> usize {
             };
             let mut candidates: Vec<u64> = status.voters.iter().copied().filter(is_willing).collect();
             for _ in 0..SHUTDOWN_ATTEMPTS_MAX {
-                // One that would rather not is still better than none.
+                // Fall back to an ineligible voter, which is still better than no leader.
                 let Some(target) = best_target(&handle, &candidates).or_else(|| best_target(&handle, &status.voters))
                 else {
                     return usize::from(status.voters.len() > 1);

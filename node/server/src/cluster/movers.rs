@@ -1,8 +1,12 @@
-//! Drives moves, on the node that leads the meta shard. It keeps nothing that matters: each round begins with what the meta
-//! shard and the two shards have stored, and every step may be taken twice, so whoever leads next goes on from there.
+//! Coordinates moves of a unit (a slot or a tenant) between shards, as a live migration with a short write freeze.
 //!
-//! Copy; then, within [`FREEZE_MAX`]: freeze the source, take in the rest, prove that both have the same rows, seal the
-//! target, fence the source, change the owner. After that only forward; before it, whatever goes wrong ends in an abort.
+//! The coordinator runs on the leader of the meta shard and needs no durable state of its own. Each round starts from what the meta
+//! shard, the source and the target have stored, and every step is idempotent, so the next leader can resume a move.
+//!
+//! The target first copies the rows while the source keeps serving. The cutover must then finish within [`FREEZE_MAX`]: freeze
+//! writes at the source, import the remaining changes, compare the checksums of both sides, seal the target, fence the source, and
+//! commit the new owner. Before that commit, a move that cannot finish is aborted. After it, the move only rolls forward. The
+//! target is activated after the commit, so at most one shard accepts the unit's writes (I-12 in docs/develop/invariants.md).
 
 mod changes;
 mod proof;
@@ -33,21 +37,22 @@ use crate::jobs::{Job, Round, Scope};
 use changes::change;
 use proof::{check_stamps, evidence};
 
-/// Pause between two rounds.
+/// Interval between two rounds.
 const ROUND_EVERY: Duration = Duration::from_millis(100);
-/// The same without a move. A new placement begins a round at once.
+/// The interval while no move is active. A new placement starts a round immediately.
 const IDLE_ROUND_EVERY: Duration = Duration::from_secs(5);
-/// Pause between two rounds of a move whose target already serves.
+/// Interval between two rounds of a move whose target is already serving.
 const GRACE_POLL: Duration = Duration::from_secs(2);
-/// Writes wait at most this long; then the move is given up.
+/// Maximum duration of the write freeze. A move that needs longer is aborted.
 const FREEZE_MAX: Duration = Duration::from_secs(2);
-/// Changes that may still be missing when writes are stopped.
+/// Writes are frozen only once the target lags by at most this many changes.
 const LAG_MAX: u64 = 256;
-/// Changes that a source notes at most: a move that cannot keep up is given up.
+/// Maximum number of changes that the source records for a move. A move that exceeds it cannot keep up with the writes, and is
+/// aborted.
 const RECORDED_CHANGES_MAX: u64 = 4_000_000;
-/// A move that was not committed after this long is given up.
+/// An uncommitted move that is older than this is aborted at its next error.
 const MOVE_TIME_MAX: Duration = Duration::from_secs(6 * 3_600);
-/// How much longer than the longest call the source keeps the rows.
+/// The source keeps the moved rows for the maximum call timeout plus this margin.
 const GRACE_MARGIN: Duration = Duration::from_secs(5);
 
 /// Tests of several moves in a row set `WAGGLE_TEST_MOVE_GRACE_SECONDS`. A release ignores it.
@@ -60,7 +65,7 @@ fn shortened_grace() -> Option<Duration> {
 pub(crate) struct Moves {
     engine: Arc<Engine>,
     changed: Receiver<u64>,
-    /// Each move by itself: one that waits for a shard without a leader must not keep the writes of another one waiting.
+    /// One future for each move, so that a move that waits for a leaderless shard does not prolong another move's write freeze.
     drivers: FuturesUnordered<BoxFuture<'static, MoveId>>,
     running: BTreeSet<MoveId>,
 }
@@ -91,7 +96,7 @@ impl Job for Moves {
         }
         self.engine.moves.keep(&placement.moves);
         for mv in placement.moves.iter().filter(|mv| !mv.state.is_over()) {
-            // The placement allows only so many at a time.
+            // No limit is needed here: the placement bounds the number of concurrent moves.
             if self.running.insert(mv.id) {
                 let (engine, mv) = (Arc::clone(&self.engine), mv.clone());
                 self.drivers.push(Box::pin(async move {
@@ -99,7 +104,7 @@ impl Job for Moves {
                     drive(&engine, &mv).await;
                     let seen = engine.moves.seen(mv.id);
                     if seen.activated {
-                        // While shards are added, hundreds of moves wait to drop their source's rows.
+                        // Poll slowly: while shards are being added, hundreds of moves wait to drop their source's rows.
                         tokio::time::sleep(GRACE_POLL).await;
                     } else if seen.rows == rows_before {
                         tokio::time::sleep(ROUND_EVERY).await;
@@ -139,7 +144,7 @@ async fn drive(engine: &Arc<Engine>, mv: &Move) {
     }
 }
 
-/// Everything before the commit.
+/// Advances an uncommitted move. Aborts it on a permanent error, or on any error once the move or its freeze has taken too long.
 async fn copy(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
     match try_copy(engine, mv).await {
         Err(status) if is_refusal(&status) => abort(engine, mv, status.message()).await,
@@ -163,7 +168,7 @@ async fn try_copy(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
         .as_ref()
         .is_some_and(|moving| matches!(moving.phase, Phase::Frozen { .. } | Phase::Fenced { .. }));
     if !is_frozen {
-        // Here, too: a target that takes nothing keeps the notes coming.
+        // Check before the pull as well: if the target imports nothing, the source still keeps recording changes.
         check_recorded_changes(gate.noted().unwrap_or(0))?;
         step(engine, mv, mv.target, Step::BeginImport, |_| {}).await?;
         engine.moves.note(mv.id, |seen| seen.step = "copying");
@@ -179,7 +184,7 @@ async fn try_copy(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
     let until = engine.moves.frozen_since(mv.id) + FREEZE_MAX;
     let result = tokio::time::timeout_at(until, cut_over(engine, mv)).await;
     match result {
-        // At once: nobody serves the unit in between.
+        // Activate the target immediately: until then, neither shard serves the unit.
         Ok(Ok(())) => complete(engine, mv).await,
         Ok(Err(status)) => Err(status),
         Err(_) => Err(Status::deadline_exceeded(format!(
@@ -201,12 +206,13 @@ fn check_recorded_changes(noted: u64) -> Result<(), Status> {
     Err(CallError::invalid("move", "writes arrive faster than they can be copied").into())
 }
 
-/// Before format 5, a node of an earlier release may take part, and both ends hash all rows during the freeze.
+/// Whether both sides keep a running checksum. Before format 5, a node of an earlier release may take part, so both sides hash all
+/// rows during the freeze instead.
 fn uses_running_checksum(engine: &Engine) -> bool {
     engine.placement.load().may_use(FormatVersion::FIFTH)
 }
 
-/// Whether both ends have their running checksum. They scan for it while writes go on.
+/// Starts the running checksum on both sides, and returns whether both are ready. Their initial scans do not block writes.
 async fn prepare_proofs(engine: &Arc<Engine>, mv: &Move) -> Result<bool, Status> {
     engine.moves.note(mv.id, |seen| seen.step = "hashing");
     let prepare = |shard| request_proof(engine, mv, shard, None, true);
@@ -214,7 +220,7 @@ async fn prepare_proofs(engine: &Arc<Engine>, mv: &Move) -> Result<bool, Status>
     Ok(!at_source.hash.is_empty() && !at_target.hash.is_empty())
 }
 
-/// From the freeze to the commit.
+/// Runs the cutover, from the write freeze to the commit.
 async fn cut_over(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
     let report_step = |word: &'static str| engine.moves.note(mv.id, |seen| seen.step = word);
     report_step("freezing");
@@ -227,13 +233,13 @@ async fn cut_over(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
     };
     report_step("proving");
     let used_running_checksum = uses_running_checksum(engine);
-    // At once, because writes wait for it. Nothing is noted any more since the freeze.
+    // Request both checksums concurrently, because writes are blocked. The source has recorded no changes since the freeze.
     let (at_source, at_target) = tokio::try_join!(
         request_proof(engine, mv, mv.source, None, false),
         request_proof(engine, mv, mv.target, Some(pulled.noted), false),
     )?;
     if at_source.noted != pulled.noted {
-        // The rows came from a leader that was behind.
+        // The target pulled its rows from a stale leader of the source.
         return Err(Status::unavailable("the target is missing the latest rows"));
     }
     if uses_running_checksum(engine) != used_running_checksum {
@@ -265,7 +271,7 @@ async fn cut_over(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
     Ok(())
 }
 
-/// After the commit: only forward.
+/// Rolls a committed move forward: activates the target and, after a grace period, drops the source's rows.
 async fn complete(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
     engine.moves.thaw(mv.id);
     let seen = engine.moves.seen(mv.id);
@@ -278,7 +284,7 @@ async fn complete(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
             seen.step = "serving";
         });
     }
-    // Reads that began before the fence may still be on their way at the source.
+    // Reads that began before the fence may still be in progress at the source.
     let grace = shortened_grace().unwrap_or(engine.options.call_time_max + GRACE_MARGIN);
     let waited = engine.moves.seen(mv.id).committed.map(|since| since.elapsed());
     if waited.is_none_or(|waited| waited < grace) {
@@ -292,7 +298,7 @@ async fn complete(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
     Ok(())
 }
 
-/// After the abort: the source goes on, the target forgets.
+/// Rolls back an aborted move: the source resumes writes, and the target discards its copy.
 async fn undo(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
     engine.moves.note(mv.id, |seen| seen.step = "undoing");
     step(engine, mv, mv.source, Step::Unfreeze, |_| {}).await?;
@@ -309,7 +315,7 @@ async fn abort(engine: &Arc<Engine>, mv: &Move, why: &str) -> Result<(), Status>
     let id = mv.id;
     let why = why.to_owned();
     change(engine, id, move |now| moves::abort(now, id, &why, at)).await?;
-    // At once: until then writes of the unit wait.
+    // Roll back immediately: a frozen unit's writes are blocked until then.
     undo(engine, mv).await
 }
 

@@ -1,6 +1,11 @@
-//! The tasks that keep a node what the placement says: they learn placements, start and remove replicas, tend the shards
-//! that this node leads, and, on the node that leads the meta shard, decide what changes next. Each round begins with what
-//! is stored, so a round that was interrupted is simply begun again, here or on another node.
+//! Level-triggered reconciliation of this node with the placement.
+//!
+//! Four background jobs do the work. Two learn new placements, from the local meta replica and from other nodes. One starts and
+//! removes replicas. One reconciles the membership and leadership of the shards that this node leads and, on the leader of the meta
+//! shard, decides the next placement.
+//!
+//! Every round starts from stored state. An interrupted round therefore needs no recovery: it is run again, on this node or
+//! another.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -28,24 +33,25 @@ use crate::engine::{Engine, leader_eligibility};
 use crate::error::CallError;
 use crate::jobs::{Job, Jobs, Round};
 
-/// Longest pause between two rounds; a new placement begins one at once.
+/// Maximum interval between two rounds. A new placement starts a round immediately.
 const ROUND_EVERY: Duration = Duration::from_millis(200);
-/// The same while every replica is dormant.
+/// The interval while every replica on this node is dormant.
 const IDLE_ROUND_EVERY: Duration = Duration::from_secs(2);
-/// A shard whose leader or placement changed is left alone this long before it is handed to its preferred leader.
+/// How long after a leader change a shard is exempt from transfer to its preferred leader.
 const REBALANCE_DELAY: Duration = Duration::from_secs(10);
-/// Handovers of one round.
+/// Maximum number of leadership transfers in one pass of rebalancing or shedding. It does not apply to shedding with a stalled
+/// disk.
 const TRANSFERS_PER_ROUND_MAX: usize = 4;
-/// Pause after a replica could not be started.
+/// Delay before retrying a replica that failed to start.
 const START_RETRY_DELAY: Duration = Duration::from_secs(5);
-/// Longest time for a replica that left to stop.
+/// How long to wait for a removed replica to stop.
 pub(super) const STOP_TIME_MAX: Duration = Duration::from_secs(10);
-/// Longest wait for the file with the placement.
+/// How long to wait for a new placement to be written to the cache file.
 const PERSIST_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long a node is listened to that tells of no new placement.
+/// How long to watch a peer that sends no new placement before switching to the next peer.
 const WATCH_IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What the tasks share.
+/// State shared by the reconciliation jobs.
 pub(crate) struct Reconciler {
     pub(crate) engine: Arc<Engine>,
     pub(crate) ports: Ports<RaftStore>,
@@ -53,17 +59,18 @@ pub(crate) struct Reconciler {
     /// The directory of the node's own database, even if that does not open.
     pub(crate) store_dir: std::path::PathBuf,
     pub(crate) incoming: Arc<Incoming>,
-    /// Who led each shard, and since when.
+    /// The last observed leader of each shard (0 for none), and when it was first observed.
     pub(crate) led_since: Mutex<HashMap<ShardId, (u64, Instant)>>,
-    /// Replicas that could not be started, and when it is tried again.
+    /// For each replica that failed to start, the earliest time of the next attempt.
     pub(crate) start_retry_at: Mutex<HashMap<ShardId, Instant>>,
-    /// What this node tells others of itself.
+    /// The address that this node advertises in the placement, along with the zone and weight below.
     pub(crate) address: String,
     pub(crate) zone: String,
     pub(crate) weight: u32,
 }
 
-/// How a replica that may be empty starts. The first one of an added shard has no leader to wait for.
+/// Chooses how a replica starts if it has no data. The first replica of an added shard bootstraps the Raft group, because there is
+/// no leader to wait for. Any other replica joins.
 pub(crate) fn origin_if_empty(placement: &Placement, shard: ShardId, replica: u64, node: NodeId) -> Origin {
     if !growth::is_founder(placement, shard, replica) {
         return Origin::Joining;
@@ -109,7 +116,7 @@ impl Job for Replicas {
     }
 }
 
-/// Does the work of a leader.
+/// Reconciles the membership and leadership of the shards that this node leads.
 struct Leadership(Arc<Reconciler>, Receiver<u64>);
 
 impl Job for Leadership {
@@ -126,7 +133,7 @@ impl Job for Leadership {
     }
 }
 
-/// Takes placements, and whether repair is paused, from our own replica of the meta shard.
+/// Reads the placement and the repair policy from this node's replica of the meta shard.
 struct LocalPlacement {
     reconciler: Arc<Reconciler>,
     changes: MetaChanges,
@@ -162,8 +169,10 @@ impl Job for LocalPlacement {
     }
 }
 
-/// Takes placements from other nodes, from each in turn. A node with a replica of the meta shard does it too: one that was
-/// removed from that shard may never hear so from the shard, and would trust its old rows for ever.
+/// Watches the other nodes for placements, round-robin.
+///
+/// This also runs on nodes that host a meta replica. A replica that was removed from the meta shard may never learn of its removal
+/// through Raft, and its node would trust the stale rows indefinitely.
 struct RemotePlacement {
     reconciler: Arc<Reconciler>,
     next_peer: usize,
@@ -202,7 +211,8 @@ impl Job for RemotePlacement {
     }
 }
 
-/// Ends when the stream does, or has brought no news for a while: then it is another node's turn.
+/// Learns placements from one peer until the stream closes or is idle for too long, and returns the reason. The next round watches
+/// another peer.
 async fn watch(reconciler: &Arc<Reconciler>, channel: tonic::transport::Channel, known_version: u64) -> Status {
     let mut client = MetaServiceClient::new(channel);
     let request = wire::WatchPlacementRequest { known_version };
@@ -227,26 +237,27 @@ async fn watch(reconciler: &Arc<Reconciler>, channel: tonic::transport::Channel,
             },
             Ok(Some(Err(status))) => return status,
             Ok(None) => return Status::unavailable("the stream has ended"),
-            // It may be one that hears of nothing itself.
+            // The peer may itself be cut off from new placements.
             Err(_) => return Status::ok("no news"),
         }
     }
 }
 
 impl Reconciler {
-    /// Any change of membership or leadership wakes its shard.
+    /// Returns the longer interval if all replicas are dormant and this node is fit to lead. No work is missed, because any change
+    /// of membership or leadership wakes its shard.
     fn idle_interval(&self) -> Option<Duration> {
         let handles = self.engine.shards.handles();
         let is_idle = !handles.is_empty() && handles.iter().all(ShardHandle::is_dormant);
         (is_idle && !leader_eligibility::is_unfit(&self.engine)).then_some(IDLE_ROUND_EVERY)
     }
 
-    /// Starts the replicas that this node is to hold and removes those that it is not.
+    /// Starts the replicas that the placement assigns to this node, and removes those that it has dropped.
     async fn reconcile_replicas(self: &Arc<Self>) {
         let placement = self.engine.placement.load().clone();
         let node = self.engine.node;
         let is_copying = |id| placement.move_of(id).is_some_and(|mv| mv.state == MoveState::Copying);
-        // A move that this placement does not know yet may have begun its checksum.
+        // Keep the checksums of moves that are newer than this placement: they may already have started.
         self.engine
             .database
             .retain_row_sums(|id| is_copying(id) || id.0 >= placement.next_move);
@@ -255,7 +266,7 @@ impl Reconciler {
         }
         let hosted = self.hosted.all();
         for (shard, replica) in placement.replicas_on(node) {
-            // One that is in the list and does not run could not be started in an earlier round.
+            // A replica that is listed as hosted but is not running failed to start in an earlier round, and is retried.
             let hosts_other_replica = hosted.get(&shard).is_some_and(|entry| entry.replica != replica.id);
             if !hosts_other_replica
                 && self.engine.shards.get(shard).is_none()
@@ -276,7 +287,7 @@ impl Reconciler {
                     self.run_blocking(move || this.record_membership(shard, replica)).await;
                 }
                 Some((_, replica)) if replica.id == entry.replica => {}
-                // Numbers are never used twice: one below the next that is not in the placement is gone for good.
+                // Replica IDs are never reused. An ID that this placement has allocated but does not list was removed permanently.
                 _ if entry.replica < placement.next_replica => self.remove_replica(shard).await,
                 _ => {}
             }
@@ -295,8 +306,9 @@ impl Reconciler {
             .is_some_and(|handle| handle.status().members.contains_key(&handle.replica()))
     }
 
-    /// Notes that a replica is a member once its own rows say so. Consensus knows it before a snapshot is installed; a node that was
-    /// killed in between would find a member without data, and not start again.
+    /// Records that a joining replica has become a member, once its applied state says so. Raft knows of the membership before the
+    /// snapshot is installed. If it were recorded that early, a node killed in between would find a member without data and refuse
+    /// to start.
     fn record_membership(&self, shard: ShardId, replica: u64) -> Result<(), String> {
         let stored = self.engine.database.applied_state(shard);
         let Some(bytes) = stored.map_err(|fault| fault.to_string())? else {
@@ -306,20 +318,20 @@ impl Reconciler {
         if position.membership.membership().get_node(&replica).is_none() {
             return Ok(());
         }
-        // The note is on the disk at once, and those rows may not be.
+        // Sync the applied state first: the list of hosted replicas is durable immediately, and must not get ahead of it.
         let synced = self.engine.database.sync("sync what a new member holds");
         synced.map_err(|fault| fault.to_string())?;
         self.hosted.joined(shard).map_err(|error| error.to_string())
     }
 
     async fn start_replica(self: &Arc<Self>, shard: ShardId, replica: u64) -> Result<(), String> {
-        // Only a replica that was never started may be empty.
+        // Only a replica that has not yet become a member may be empty.
         let origin = match self.hosted.all().get(&shard) {
             Some(entry) if !entry.joining => Origin::Known,
             _ => origin_if_empty(&self.engine.placement.load(), shard, replica, self.engine.node),
         };
         let this = Arc::clone(self);
-        // In the list first: a replica that is not in it is not started again after a crash.
+        // List the replica before starting it: after a crash, only listed replicas are restarted.
         let listed = tokio::task::spawn_blocking(move || this.hosted.add(shard, replica)).await;
         listed
             .map_err(|error| error.to_string())?
@@ -333,7 +345,7 @@ impl Reconciler {
             .map_err(|error| error.to_string())
     }
 
-    /// Stops a replica that the shard has forgotten, and removes its data.
+    /// Stops a replica that has been removed from its shard, and deletes its data.
     async fn remove_replica(self: &Arc<Self>, shard: ShardId) {
         tracing::info!(%shard, "removing a replica that has left its shard");
         if let Err(late) = self.engine.shards.remove(shard, STOP_TIME_MAX).await {
@@ -348,11 +360,11 @@ impl Reconciler {
             if held_by > 0 {
                 return Err(format!("{held_by} tasks of the replica are still running"));
             }
-            // From now on it may be empty, or a crash before the last step would leave a member without data.
+            // First record that the replica may be empty. Otherwise a crash before the last step would leave a member without data.
             this.hosted.leaves(shard).map_err(|error| error.to_string())?;
             let dropped = this.engine.database.drop_shard(shard);
             dropped.map_err(|fault| fault.to_string())?;
-            // Afterwards: the rows may say that an installation has to be finished from them.
+            // Delete the snapshot files after the rows, which may record an unfinished installation that needs those files.
             this.engine.storage.remove_snapshots(shard);
             this.hosted.remove(shard).map_err(|error| error.to_string())
         })
@@ -368,11 +380,11 @@ impl Reconciler {
         }
     }
 
-    /// Tends the shards that this node leads; on the leader of the meta shard, decides what the placement becomes.
+    /// Reconciles the shards that this node leads. On the leader of the meta shard, also decides the next placement.
     async fn reconcile_leadership(self: &Arc<Self>) {
         let placement = self.engine.placement.load().clone();
         if leader_eligibility::is_unfit(&self.engine) {
-            // First, and all at once where the disk stands still: what follows waits for it.
+            // Shed leadership first, and for all shards at once if the disk is stalled: the steps below would block on the disk.
             let is_disk_stalled = leader_eligibility::is_disk_stalled(&self.engine);
             let limit = if is_disk_stalled {
                 usize::MAX
@@ -402,12 +414,12 @@ impl Reconciler {
         };
         let transferred = leading::balance(&self.engine, &placement, may_transfer, TRANSFERS_PER_ROUND_MAX).await;
         if transferred.is_empty() && !is_active {
-            // Those that should lead instead cannot, and a drained node is to lead nothing.
+            // No preferred leader could take over, but a drained node must lead nothing, so try any eligible voter.
             leading::shed_leadership(&self.engine, &placement, TRANSFERS_PER_ROUND_MAX).await;
         }
     }
 
-    /// What the placement becomes. Only the leader of the meta shard decides.
+    /// Returns the next placement, if it should change. Only the leader of the meta shard calls this.
     fn decide(&self, current: &Placement) -> Option<Placement> {
         let health = |node| leader_eligibility::health(&self.engine, node);
         let monitor = self.engine.repair.monitor.read().clone();
@@ -433,14 +445,14 @@ impl Reconciler {
         }
     }
 
-    /// After a start with another address, zone, weight or release.
+    /// Returns an updated placement if this node restarted with a different address, zone, weight or range of supported formats.
     fn with_own_node_info(&self, placement: &Placement) -> Option<Placement> {
         let mut next = placement.clone();
         let node = next.nodes.iter_mut().find(|node| node.id == self.engine.node)?;
         let formats = self.engine.formats;
         let recorded = (&node.address, &node.zone, node.weight, node.formats);
         let is_up_to_date = recorded == (&self.address, &self.zone, self.weight, formats);
-        // One that the cluster has outgrown is about to end.
+        // A node that does not support the cluster's format is about to exit, and must not register its formats.
         if is_up_to_date || !formats.contains(placement.format) {
             return None;
         }
@@ -457,7 +469,8 @@ impl Reconciler {
             engine.learn(&learned);
             Ok(())
         });
-        // It is known at once, and its file may take as long as the disk stands still: shards have to be handed over then.
+        // The new placement takes effect in memory before its file is written. Bound the wait for that write: it blocks for as long
+        // as the disk is stalled, which is when this job must shed leadership.
         tokio::time::timeout(PERSIST_TIMEOUT, persisted).await.unwrap_or(Ok(()))
     }
 }

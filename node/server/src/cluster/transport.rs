@@ -1,6 +1,7 @@
-//! The network between replicas: one gRPC stream for each ordered pair of nodes carries the messages of all shards.
-//! A message takes its place in the stream when it is handed over, so appends of one shard arrive in their order; answers
-//! come back in any order and are told apart by their number.
+//! The Raft transport. The messages of all shards are multiplexed over one gRPC stream for each ordered pair of nodes.
+//!
+//! A message is enqueued when `call` is invoked, not when its future is polled, so a shard's appends arrive in order. Requests are
+//! pipelined: responses may return in any order, and are matched to their requests by number. Snapshots are sent separately.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -23,25 +24,25 @@ use waggle_shard::{Frame, SnapshotFiles, Target, Transport, TransportError};
 use super::{Peers, snapshots};
 use crate::engine::Engine;
 
-/// Messages that wait for room in one stream.
+/// Capacity of a stream's send queue.
 const QUEUED_FRAMES_MAX: usize = 4_096;
-/// After a stream could not be opened, messages are refused this long without an attempt.
+/// After a stream closes or fails to open, messages fail for this long without an attempt to reconnect.
 const RECONNECT_DELAY: Duration = Duration::from_millis(100);
-/// Messages in a row without any answer after which the stream is taken for dead and opened anew: a machine that went away
-/// without a word would else be noticed only by the keepalive.
+/// After this many timeouts without a response, the stream is considered dead and is reopened. Otherwise only the keepalive would
+/// detect a peer that vanished without closing the connection.
 const CONSECUTIVE_TIMEOUTS_MAX: u32 = 16;
 /// The timeouts must also span this long. The heartbeats of many shards time out together, and over a slow link they do
 /// so before the handshakes of a new connection can finish.
 const UNRESPONSIVE_TIME_MIN: Duration = Duration::from_secs(2);
-/// Answers that are waited for; beyond it those that nobody waits for any more are forgotten.
+/// Once this many requests are pending, those whose callers have stopped waiting are dropped.
 const PENDING_SWEEP_THRESHOLD: usize = 4_096;
 
-/// The network of one node.
+/// One node's transport, shared by all of its replicas.
 pub(crate) struct GrpcTransport {
     peers: Arc<Peers>,
     links: Mutex<HashMap<NodeId, Arc<Link>>>,
     tasks: Tasks,
-    /// At most one snapshot leaves the node at a time.
+    /// Limits this node to sending one snapshot at a time.
     snapshot_permit: Arc<Semaphore>,
     /// Set once the node has started.
     pub(crate) engine: OnceLock<Weak<Engine>>,
@@ -49,15 +50,15 @@ pub(crate) struct GrpcTransport {
 
 type ResponseReceiver = oneshot::Receiver<Result<Bytes, TransportError>>;
 
-/// Frames above this take their time on a slow wire.
+/// Larger frames take noticeable time to transmit on a slow network, and extend the timeouts.
 const SMALL_FRAME_BYTES: usize = 64 << 10;
-/// Most time that the frames of a link are given on top of what their senders wait.
+/// Maximum time added to a caller's timeout for the transmission of large frames.
 const EXTRA_TIMEOUT_MAX: Duration = Duration::from_secs(20);
 
-/// The way to one other node.
+/// The connection to one peer.
 struct Link {
     node: NodeId,
-    /// Held until the node has installed what it was sent: it takes one snapshot at a time.
+    /// Held until the peer has installed the snapshot, because it accepts only one at a time.
     snapshots: Arc<Semaphore>,
     state: Mutex<LinkState>,
     next_number: AtomicU64,
@@ -66,18 +67,19 @@ struct Link {
 #[derive(Default)]
 struct LinkState {
     stream: Option<(mpsc::Sender<ReplicaFrame>, CancellationToken)>,
-    /// Timeouts since the last answer.
+    /// Timeouts since the last response.
     consecutive_timeouts: u32,
     /// When the first of them occurred.
     first_timeout_at: Option<Instant>,
     waiting: HashMap<u64, oneshot::Sender<Result<Bytes, TransportError>>>,
-    /// Large frames without an answer, and what each may take at 8 Mbit/s. What openraft waits is meant for heartbeats: entries of
-    /// megabytes that were given up after that would be sent again and again, and all behind them would wait.
+    /// The number and estimated transmission time, at 8 Mbit/s, of each large frame in flight. openraft's timeouts are sized for
+    /// heartbeats. Without extra time, an append of several megabytes would time out and be resent repeatedly, blocking every frame
+    /// queued after it.
     large_frames: VecDeque<(u64, Duration)>,
-    /// When they may have arrived.
+    /// When all large frames are expected to have arrived.
     busy_until: Option<Instant>,
     down_until: Option<(Instant, String)>,
-    /// It was told in the log that the node does not answer.
+    /// Whether the current outage of the peer has been logged.
     logged_down: bool,
 }
 
@@ -104,8 +106,8 @@ impl GrpcTransport {
         }))
     }
 
-    /// Hands a message over; the receiver hears of the answer, or of the end of the stream. The time is what the frames before
-    /// this one and itself may take on the wire.
+    /// Enqueues a frame, and opens a stream if there is none. Returns a receiver for the response, or for an error if the stream
+    /// closes, and the estimated time to transmit this frame and those queued before it.
     fn enqueue(
         &self,
         link: &Arc<Link>,
@@ -152,7 +154,7 @@ impl GrpcTransport {
         Ok((response, state.busy_for(number, bytes)))
     }
 
-    /// Starts a stream. Messages may be put in at once; they leave when it is open.
+    /// Opens a stream in the background. Frames can be enqueued immediately, and are sent once it is open.
     fn open(&self, link: &Arc<Link>, fallback: &str) -> (mpsc::Sender<ReplicaFrame>, CancellationToken) {
         let (send, receive) = mpsc::channel(QUEUED_FRAMES_MAX);
         let (peers, link, fallback) = (Arc::clone(&self.peers), Arc::clone(link), fallback.to_owned());
@@ -203,7 +205,7 @@ impl LinkState {
                 .is_some_and(|since| now >= since + UNRESPONSIVE_TIME_MIN)
     }
 
-    /// An answer: what was handed over before the frame has arrived, too.
+    /// Updates the estimate after a response to frame `number`. The stream is ordered, so all earlier frames have arrived too.
     fn record_arrival(&mut self, number: u64) {
         while self.large_frames.front().is_some_and(|(oldest, _)| *oldest <= number) {
             self.large_frames.pop_front();
@@ -216,7 +218,7 @@ impl LinkState {
             .filter(|_| !left.is_zero());
     }
 
-    /// How long the link may be busy, with another frame of so many bytes.
+    /// Accounts for a new frame of `bytes` bytes. Returns the estimated time until it has been transmitted.
     fn busy_for(&mut self, number: u64, bytes: usize) -> Duration {
         let now = Instant::now();
         let before = self
@@ -249,7 +251,7 @@ impl Link {
     }
 }
 
-/// Runs one stream until it ends; says why it did.
+/// Runs one stream until it closes, and returns the reason.
 async fn run(peers: &Peers, link: &Link, fallback: &str, frames: mpsc::Receiver<ReplicaFrame>) -> String {
     let mut client = match peers.cluster(link.node, fallback) {
         Ok(client) => client,
@@ -284,7 +286,7 @@ fn dispatch_response(link: &Link, response: ReplicaAnswer) {
     } else {
         Err(TransportError::Unreachable(response.refused))
     };
-    // Whoever asked may have given up.
+    // The caller may have timed out.
     let _ = waiting.send(result);
 }
 

@@ -1,4 +1,7 @@
-//! Whether this node should lead shards, and whether it can take more of them.
+//! Local health checks that decide whether this node is eligible to lead shards and to host more replicas.
+//!
+//! The results steer leadership transfers and replica placement. A fault keeps the node ineligible for a while after it was last
+//! observed (hysteresis), so that leadership and replicas do not flap.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -9,23 +12,25 @@ use waggle_domain::cluster::placement::Health;
 
 use crate::engine::Engine;
 
-/// A write to the log takes milliseconds. After this the disk stands still, and whoever else can lead should.
+/// A log write normally takes milliseconds. If one takes longer than this, the disk is considered stalled, and another node should
+/// lead.
 pub(crate) const LOG_WRITE_MAX: Duration = Duration::from_secs(3);
-/// How long a node whose disk was full or stood still leads nothing after that.
+/// How long a node remains unfit to lead after a fault was last observed.
 const UNFIT_FOR: Duration = Duration::from_secs(60);
-/// How long a node that had no room for a shard is offered none.
+/// How long a node that lacked the disk space for a replica is assigned no new ones.
 const TOO_SMALL_FOR: Duration = Duration::from_secs(600);
 
-/// Whether the disk stands still: no write to the log ends.
+/// Whether the log write in progress has taken longer than [`LOG_WRITE_MAX`].
 pub(crate) fn is_disk_stalled(engine: &Engine) -> bool {
     engine.storage.log_writing_for() > LOG_WRITE_MAX
 }
 
-/// Whether another node should lead what this one leads: its data are damaged, its clock is wrong, or writes fail for want of
-/// space or do not end, or did so a moment ago. Without that moment shards would go back and forth while free space swings around the reserve.
+/// Whether this node should shed leadership: its data is corrupt, its clock is ahead, or its disk is full or stalled, or a call
+/// within [`UNFIT_FOR`] observed one of these. Without that delay, leadership would flap while free space hovers around the
+/// reserve.
 pub(crate) fn is_unfit(engine: &Engine) -> bool {
     let mut since = engine.unfit_at.lock();
-    // Another copy is whole.
+    // A node with an intact replica is the better leader.
     let is_damaged = engine.database.unreadable().is_some() || !engine.database.damage().all().is_empty();
     let is_clock_ahead = engine.clock_ahead_ms.load(Ordering::Relaxed) != 0;
     if is_damaged || is_clock_ahead || is_disk_stalled(engine) || engine.database.is_below_reserve().unwrap_or(true) {
@@ -34,7 +39,8 @@ pub(crate) fn is_unfit(engine: &Engine) -> bool {
     since.is_some_and(|at| at.elapsed() < UNFIT_FOR)
 }
 
-/// Whether this node had no room for a shard a while ago. The shard is not sent again until somebody may have made some.
+/// Whether this node recently refused a snapshot for lack of disk space. The delay before the shard is sent again gives an operator
+/// time to free some.
 pub(crate) fn is_too_small(engine: &Engine) -> bool {
     engine
         .too_small_at
@@ -42,7 +48,7 @@ pub(crate) fn is_too_small(engine: &Engine) -> bool {
         .is_some_and(|at| at.elapsed() < TOO_SMALL_FOR)
 }
 
-/// What the leader of the meta shard knows of a node, itself included, when it looks for a place for a replica.
+/// The health of `node`, which may be this one, as the leader of the meta shard sees it when it places a replica.
 pub(crate) fn health(engine: &Engine, node: NodeId) -> Health {
     let health = engine.disks.read().health(node);
     match health {
@@ -53,7 +59,7 @@ pub(crate) fn health(engine: &Engine, node: NodeId) -> Health {
     }
 }
 
-/// What other nodes are told before they hand a shard to this one.
+/// The status that this node reports to a leader that considers it as a transfer target.
 pub(crate) fn is_unfit_to_lead(engine: &Engine) -> bool {
     engine.leaving.load(Ordering::Relaxed) || is_unfit(engine) || lacks_quorum(engine)
 }

@@ -1,5 +1,7 @@
-//! The placement as this node knows it: never older than it was, kept in a file so that a restart without the meta shard
-//! serves all the same, and watched by whoever acts on it.
+//! This node's cached copy of the placement.
+//!
+//! Its version only increases. Readers get an immutable snapshot without locking (read-copy-update), and jobs can watch for new
+//! versions. The placement is also written to a file, so that a restarted node can serve while the meta shard is unreachable.
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -11,12 +13,12 @@ use waggle_domain::cluster::meta::{ClusterId, Placement};
 use waggle_domain::state::tables::Row;
 use waggle_proto::log::{RowKind, decode_row, encode_row};
 
-/// See the module.
+/// The newest placement that this node has learned.
 pub(crate) struct PlacementCache {
     current: ArcSwap<Placement>,
     version: watch::Sender<u64>,
     file: PathBuf,
-    /// One writer of the file at a time.
+    /// Serialises `learn`, so that the version check, the swap and the file write of two updates do not interleave.
     write_lock: Mutex<()>,
 }
 
@@ -31,7 +33,8 @@ impl PlacementCache {
         }
     }
 
-    /// What a former process of this node knew. A file of another cluster, or one that cannot be read, is worth nothing.
+    /// Reads the placement that an earlier process saved. Returns `None` if the file is missing, unreadable or from another
+    /// cluster.
     pub(crate) fn read(file: &PathBuf, cluster: ClusterId) -> Option<Placement> {
         let bytes = std::fs::read(file).ok()?;
         match decode_row(RowKind::Placement, &bytes) {
@@ -47,7 +50,8 @@ impl PlacementCache {
         self.current.load()
     }
 
-    /// Takes a placement if it is newer. Blocks on the file.
+    /// Adopts `placement` if it belongs to this cluster and is newer, and returns whether it did. Blocks on file I/O. The placement
+    /// takes effect in memory first, even if the write then stalls or fails.
     pub(crate) fn learn(&self, placement: &Placement) -> Result<bool, IdentityError> {
         let _write_lock = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
         let cached = self.current.load();
@@ -60,7 +64,7 @@ impl PlacementCache {
         Ok(true)
     }
 
-    /// Writes the file. Blocks.
+    /// Writes the cache file. Blocks on file I/O.
     pub(crate) fn persist(&self, placement: &Placement) -> Result<(), IdentityError> {
         identity::write(
             &self.file,
@@ -69,7 +73,7 @@ impl PlacementCache {
         )
     }
 
-    /// Changes of the version.
+    /// Subscribes to changes of the placement's version.
     pub(crate) fn watch(&self) -> watch::Receiver<u64> {
         self.version.subscribe()
     }
