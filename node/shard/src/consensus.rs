@@ -24,7 +24,10 @@ where
     N::Network: NetSnapshot<Types, SnapshotData = SnapshotData>,
     L: RaftLogStorage<Types>,
 {
-    machine.count(&mut log).await.map_err(|error| error.to_string())?;
+    machine
+        .count_inherited_entries(&mut log)
+        .await
+        .map_err(|error| error.to_string())?;
     Consensus::new(replica, config, network, log, machine)
         .await
         .map_err(|fatal| fatal.to_string())

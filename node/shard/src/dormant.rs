@@ -22,16 +22,16 @@ use crate::check_quorum::CheckQuorum;
 use crate::error::Unavailable;
 use crate::handle::ShardHandle;
 use crate::network::LeaderSignals;
-use crate::node_heartbeat::Neighbour;
+use crate::node_heartbeat::PeerLiveness;
 use crate::ports::Target;
 use crate::telemetry;
 use crate::types::{LogId, ReplicaId, Types, Vote};
 
-pub(crate) use candidacy::Candidacy;
+pub(crate) use candidacy::VoteRequestAction;
 
 /// What leader and follower agree on before they sleep: the office, and that nothing lies behind this entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Point {
+pub(crate) struct DormancyPoint {
     pub(crate) vote: Vote,
     pub(crate) last: LogId,
 }
@@ -52,7 +52,7 @@ pub(crate) enum Wake {
     /// The leader's node has started anew.
     LeaderRestarted,
     /// The leader's node lives and does not vouch for the leader.
-    NotVouched,
+    NotListed,
 }
 
 impl Wake {
@@ -64,13 +64,13 @@ impl Wake {
             Self::Changed => "changed",
             Self::LeaderLost => "leader_lost",
             Self::LeaderRestarted => "leader_restarted",
-            Self::NotVouched => "not_vouched",
+            Self::NotListed => "not_vouched",
         }
     }
 }
 
 /// A replica's sleep.
-pub(crate) struct Rest {
+pub(crate) struct Dormancy {
     state: Mutex<State>,
     pub(crate) signals: Arc<LeaderSignals>,
 }
@@ -78,48 +78,48 @@ pub(crate) struct Rest {
 struct State {
     mode: Mode,
     /// What the replica was when it was last looked at, and since when it has been that and unused.
-    seen: Option<Point>,
-    unused_since: Instant,
+    last_point: Option<DormancyPoint>,
+    idle_since: Instant,
     /// Appends that consensus has and has not answered: their leader does not sleep.
-    appends: usize,
+    appends_in_flight: usize,
     /// Counts sleeps as leader; set while no quorum was heard since the last one.
-    sleeps: u64,
-    unproven: Option<u64>,
+    epoch: u64,
+    unconfirmed_epoch: Option<u64>,
     /// When the leader was last heard, or known to be there when a sleep ended.
-    led_at: Option<Instant>,
+    leader_seen_at: Option<Instant>,
     quorum: CheckQuorum,
 }
 
 enum Mode {
     Awake,
     Leading {
-        point: Point,
+        point: DormancyPoint,
         followers: Vec<Target>,
         /// Those that have not agreed yet.
-        asked: BTreeSet<ReplicaId>,
+        pending: BTreeSet<ReplicaId>,
         /// Lists in a row that the node of a follower has left without an answer.
-        unanswered: BTreeMap<ReplicaId, u32>,
+        missed_responses: BTreeMap<ReplicaId, u32>,
     },
     Following {
-        point: Point,
+        point: DormancyPoint,
         leader: ReplicaId,
-        node: Arc<Neighbour>,
+        node: Arc<PeerLiveness>,
         /// The last round in which the leader was vouched for, and passes since then in which it should have been.
         round: u64,
-        missed: u32,
+        missed_passes: u32,
     },
 }
 
-impl Rest {
+impl Dormancy {
     pub(crate) fn new() -> Self {
         let state = State {
             mode: Mode::Awake,
-            seen: None,
-            unused_since: Instant::now(),
-            appends: 0,
-            sleeps: 0,
-            unproven: None,
-            led_at: None,
+            last_point: None,
+            idle_since: Instant::now(),
+            appends_in_flight: 0,
+            epoch: 0,
+            unconfirmed_epoch: None,
+            leader_seen_at: None,
             quorum: CheckQuorum::default(),
         };
         Self {
@@ -135,24 +135,24 @@ impl Rest {
 }
 
 /// An append that consensus is about to get. Until it is dropped the replica agrees to no sleep.
-pub(crate) struct AppendUnderWay<'a>(&'a Rest);
+pub(crate) struct AppendGuard<'a>(&'a Dormancy);
 
-impl Drop for AppendUnderWay<'_> {
+impl Drop for AppendGuard<'_> {
     fn drop(&mut self) {
-        self.0.lock().appends -= 1;
+        self.0.lock().appends_in_flight -= 1;
     }
 }
 
 impl ShardHandle {
     /// Whether the replica sleeps.
     pub fn is_dormant(&self) -> bool {
-        !matches!(self.rest().lock().mode, Mode::Awake)
+        !matches!(self.dormancy().lock().mode, Mode::Awake)
     }
 
     /// Wakes a leader that sleeps, and waits until a quorum has answered it. Nothing to do is a success; a follower is
     /// woken by its leader only.
     pub async fn wake(&self, within: Duration) -> Result<(), Unavailable> {
-        match self.used() {
+        match self.record_use() {
             None => Ok(()),
             Some(_) => self.linearizable_read(within).await.map(|_| ()),
         }
@@ -160,44 +160,44 @@ impl ShardHandle {
 
     /// Notes a use and wakes a leader. Gives the sleep since which no quorum was heard, if there is one: before a
     /// proposal it must be, because the lease ran out meanwhile and openraft refuses proposals without one.
-    pub(crate) fn used(&self) -> Option<u64> {
-        let mut state = self.rest().lock();
-        state.unused_since = Instant::now();
+    pub(crate) fn record_use(&self) -> Option<u64> {
+        let mut state = self.dormancy().lock();
+        state.idle_since = Instant::now();
         if matches!(state.mode, Mode::Leading { .. }) {
             self.wake_locked(&mut state, Wake::Use);
         }
-        state.unproven
+        state.unconfirmed_epoch
     }
 
     /// A quorum was heard after `sleep`.
-    pub(crate) fn proven(&self, sleep: u64) {
-        let mut state = self.rest().lock();
-        state.unused_since = Instant::now();
-        if state.unproven == Some(sleep) {
-            state.unproven = None;
+    pub(crate) fn confirm_quorum(&self, epoch: u64) {
+        let mut state = self.dormancy().lock();
+        state.idle_since = Instant::now();
+        if state.unconfirmed_epoch == Some(epoch) {
+            state.unconfirmed_epoch = None;
         }
     }
 
-    pub(crate) fn append_begins(&self) -> AppendUnderWay<'_> {
-        self.rest().lock().appends += 1;
-        AppendUnderWay(self.rest())
+    pub(crate) fn begin_append(&self) -> AppendGuard<'_> {
+        self.dormancy().lock().appends_in_flight += 1;
+        AppendGuard(self.dormancy())
     }
 
     /// After consensus has taken a message that resets its timers, never before: a follower that ticks with a lease that
     /// ran out asks for votes at once.
     pub(crate) fn wake_for(&self, why: Wake) {
-        self.wake_locked(&mut self.rest().lock(), why);
+        self.wake_locked(&mut self.dormancy().lock(), why);
     }
 
     fn wake_locked(&self, state: &mut State, why: Wake) {
         if matches!(state.mode, Mode::Awake) {
             return;
         }
-        if state.mode.heard_leader() {
-            state.led_at = Some(Instant::now());
+        if state.mode.is_leader_confirmed() {
+            state.leader_seen_at = Some(Instant::now());
         }
         state.mode = Mode::Awake;
-        state.unused_since = Instant::now();
+        state.idle_since = Instant::now();
         self.run_timers(true);
         telemetry::woke(why.reason());
         tracing::debug!(shard = %self.shard(), replica = self.replica(), reason = why.reason(), "woke");
@@ -211,8 +211,8 @@ impl ShardHandle {
     }
 
     /// Whether it sleeps as a leader.
-    pub(crate) fn leads_asleep(&self) -> bool {
-        matches!(self.rest().lock().mode, Mode::Leading { .. })
+    pub(crate) fn is_dormant_leader(&self) -> bool {
+        matches!(self.dormancy().lock().mode, Mode::Leading { .. })
     }
 
     /// The node of this replica, by its own membership.
@@ -224,7 +224,7 @@ impl ShardHandle {
     }
 
     /// Wakes a leader and lets its followers know at once.
-    pub(crate) async fn wake_and_speak(&self, why: Wake) {
+    pub(crate) async fn wake_and_send_heartbeat(&self, why: Wake) {
         self.wake_for(why);
         // Only a replica that has stopped does not take it, and then nobody is to hear of it.
         let _ = self.raft().trigger().heartbeat().await;
@@ -232,8 +232,8 @@ impl ShardHandle {
 
     /// Lets a leader sleep that was not used for so long and whose followers have everything. They are asked in the next
     /// round; until all have agreed, one that does not wakes it again.
-    pub(crate) fn doze(&self, unused: Duration) -> bool {
-        let mut state = self.rest().lock();
+    pub(crate) fn try_become_dormant(&self, idle_timeout: Duration) -> bool {
+        let mut state = self.dormancy().lock();
         if !matches!(state.mode, Mode::Awake) || self.is_closing() {
             return false;
         }
@@ -241,45 +241,47 @@ impl ShardHandle {
             let metrics = self.raft().metrics();
             let metrics = metrics.borrow_watched();
             // Without a majority it goes on asking for one.
-            let may_sleep = leads_alone(&metrics) && self.is_led_awake(&state, &metrics) && !state.quorum.is_overdue();
-            let Some(point) = point(&metrics).filter(|_| may_sleep) else {
-                state.seen = None;
+            let is_eligible = is_leader_fully_replicated(&metrics)
+                && self.has_live_leader_awake(&state, &metrics)
+                && !state.quorum.is_overdue();
+            let Some(point) = dormancy_point(&metrics).filter(|_| is_eligible) else {
+                state.last_point = None;
                 return false;
             };
             (point, self.followers_of(&metrics))
         };
-        if state.seen != Some(point) {
-            state.seen = Some(point);
-            state.unused_since = Instant::now();
+        if state.last_point != Some(point) {
+            state.last_point = Some(point);
+            state.idle_since = Instant::now();
         }
-        if state.unused_since.elapsed() < unused || state.appends > 0 || self.proposals_in_flight() > 0 {
+        if state.idle_since.elapsed() < idle_timeout || state.appends_in_flight > 0 || self.proposals_in_flight() > 0 {
             return false;
         }
-        state.sleeps += 1;
-        state.unproven = Some(state.sleeps);
-        let asked = followers.iter().map(|target| target.to).collect();
-        self.sleep_locked(
+        state.epoch += 1;
+        state.unconfirmed_epoch = Some(state.epoch);
+        let pending = followers.iter().map(|target| target.to).collect();
+        self.become_dormant_locked(
             &mut state,
             Mode::Leading {
                 point,
                 followers,
-                asked,
-                unanswered: BTreeMap::new(),
+                pending,
+                missed_responses: BTreeMap::new(),
             },
         );
         true
     }
 
-    fn sleep_locked(&self, state: &mut State, mode: Mode) {
+    fn become_dormant_locked(&self, state: &mut State, mode: Mode) {
         state.mode = mode;
         self.run_timers(false);
-        telemetry::fell_asleep();
+        telemetry::became_dormant();
     }
 
     /// The followers that a sleeping leader vouches to, with what it vouches for. None: it does not sleep as a leader, or
     /// is no longer what it was, and then it wakes.
-    pub(crate) fn vouches(&self) -> Option<(Point, Vec<Target>)> {
-        let mut state = self.rest().lock();
+    pub(crate) fn check_dormant_leader(&self) -> Option<(DormancyPoint, Vec<Target>)> {
+        let mut state = self.dormancy().lock();
         let Mode::Leading { point, followers, .. } = &state.mode else {
             return None;
         };
@@ -287,7 +289,7 @@ impl ShardHandle {
         let is_same = {
             let metrics = self.raft().metrics();
             let metrics = metrics.borrow_watched();
-            metrics.state == ServerState::Leader && self::point(&metrics) == Some(agreed)
+            metrics.state == ServerState::Leader && dormancy_point(&metrics) == Some(agreed)
         };
         if !is_same || self.is_closing() {
             self.wake_locked(&mut state, Wake::Changed);
@@ -297,54 +299,69 @@ impl ShardHandle {
     }
 
     /// A follower sleeps as well.
-    pub(crate) fn agreed(&self, follower: ReplicaId) {
-        if let Mode::Leading { asked, unanswered, .. } = &mut self.rest().lock().mode {
-            asked.remove(&follower);
-            unanswered.remove(&follower);
+    pub(crate) fn record_agreement(&self, follower: ReplicaId) {
+        if let Mode::Leading {
+            pending,
+            missed_responses,
+            ..
+        } = &mut self.dormancy().lock().mode
+        {
+            pending.remove(&follower);
+            missed_responses.remove(&follower);
         }
     }
 
     /// The node of a follower did not answer a list.
-    pub(crate) fn unanswered(&self, follower: ReplicaId) {
-        if let Mode::Leading { unanswered, .. } = &mut self.rest().lock().mode {
-            *unanswered.entry(follower).or_default() += 1;
+    pub(crate) fn record_missed_response(&self, follower: ReplicaId) {
+        if let Mode::Leading { missed_responses, .. } = &mut self.dormancy().lock().mode {
+            *missed_responses.entry(follower).or_default() += 1;
         }
     }
 
     /// Whether this leader sleeps on although a follower did not answer: if that one has agreed before, and the others are a
     /// majority without it. When it comes back it is asked again.
-    pub(crate) fn may_sleep_without(&self, follower: ReplicaId) -> bool {
-        let state = self.rest().lock();
-        let has_agreed = matches!(&state.mode, Mode::Leading { asked, .. } if !asked.contains(&follower));
-        has_agreed && state.mode.is_led() == Some(true)
+    pub(crate) fn may_stay_dormant_without(&self, follower: ReplicaId) -> bool {
+        let state = self.dormancy().lock();
+        let has_agreed = matches!(&state.mode, Mode::Leading { pending, .. } if !pending.contains(&follower));
+        has_agreed && state.mode.has_live_leader() == Some(true)
     }
 
     /// A leader says that it sleeps. Agrees, and sleeps too, if this replica stands where the leader says.
-    pub(crate) fn follow_asleep(&self, leader: ReplicaId, at: Point, from: &Arc<Neighbour>, this_round: u64) -> bool {
-        let mut state = self.rest().lock();
+    pub(crate) fn try_follow_dormant_leader(
+        &self,
+        leader: ReplicaId,
+        at: DormancyPoint,
+        from: &Arc<PeerLiveness>,
+        this_round: u64,
+    ) -> bool {
+        let mut state = self.dormancy().lock();
         if let Mode::Following {
             point,
             leader: known,
             node,
             round,
-            missed,
+            missed_passes,
         } = &mut state.mode
             && (*point, *known) == (at, leader)
         {
             *node = Arc::clone(from);
             *round = this_round;
-            *missed = 0;
+            *missed_passes = 0;
             return true;
         }
-        let stands_there = {
+        let is_at_point = {
             let metrics = self.raft().metrics();
             let metrics = metrics.borrow_watched();
             metrics.state == ServerState::Follower
                 && metrics.current_leader == Some(leader)
-                && point(&metrics) == Some(at)
-                && is_settled(&metrics)
+                && dormancy_point(&metrics) == Some(at)
+                && has_stable_membership(&metrics)
         };
-        if !stands_there || state.appends > 0 || self.is_closing() || matches!(state.mode, Mode::Leading { .. }) {
+        if !is_at_point
+            || state.appends_in_flight > 0
+            || self.is_closing()
+            || matches!(state.mode, Mode::Leading { .. })
+        {
             return false;
         }
         let mode = Mode::Following {
@@ -352,32 +369,35 @@ impl ShardHandle {
             leader,
             node: Arc::clone(from),
             round: this_round,
-            missed: 0,
+            missed_passes: 0,
         };
-        self.sleep_locked(&mut state, mode);
+        self.become_dormant_locked(&mut state, mode);
         true
     }
 
     /// Whether a follower that sleeps is to wake, because nobody says any more that its leader is there. `patience` is what
     /// this replica waits besides the lease, so that not all shards of a lost node wake at once.
-    pub(crate) fn misses_leader(&self, lease_passes: u32, patience: u32) -> Option<Wake> {
-        let mut state = self.rest().lock();
+    pub(crate) fn check_leader_timeout(&self, lease_passes: u32, grace_passes: u32) -> Option<Wake> {
+        let mut state = self.dormancy().lock();
         let Mode::Following {
-            node, round, missed, ..
+            node,
+            round,
+            missed_passes,
+            ..
         } = &mut state.mode
         else {
             return None;
         };
-        if node.silent_passes() >= lease_passes + patience {
+        if node.passes_since_heartbeat() >= lease_passes + grace_passes {
             return Some(Wake::LeaderLost);
         }
         if node.has_restarted() {
-            *missed += 1;
-            return (*missed > patience).then_some(Wake::LeaderRestarted);
+            *missed_passes += 1;
+            return (*missed_passes > grace_passes).then_some(Wake::LeaderRestarted);
         }
         if node.round() > *round {
-            *missed += 1;
-            return (*missed > lease_passes + patience).then_some(Wake::NotVouched);
+            *missed_passes += 1;
+            return (*missed_passes > lease_passes + grace_passes).then_some(Wake::NotListed);
         }
         None
     }
@@ -398,20 +418,20 @@ impl ShardHandle {
 }
 
 /// Where a replica stands that has nothing left to do: all of its log is applied. None for any other.
-fn point(metrics: &RaftMetrics<Types>) -> Option<Point> {
+fn dormancy_point(metrics: &RaftMetrics<Types>) -> Option<DormancyPoint> {
     let last = metrics.last_applied?;
-    let at_rest = metrics.running_state.is_ok()
+    let is_idle = metrics.running_state.is_ok()
         && metrics.vote.committed
         && metrics.last_log_index == Some(last.index)
         && metrics.local_committed == Some(last);
-    at_rest.then_some(Point {
+    is_idle.then_some(DormancyPoint {
         vote: metrics.vote,
         last,
     })
 }
 
 /// Only voters, and no change of them under way.
-fn is_settled(metrics: &RaftMetrics<Types>) -> bool {
+fn has_stable_membership(metrics: &RaftMetrics<Types>) -> bool {
     let membership = metrics.membership_config.membership();
     metrics.membership_config == metrics.committed_membership_config
         && membership.get_joint_config().len() == 1
@@ -419,13 +439,13 @@ fn is_settled(metrics: &RaftMetrics<Types>) -> bool {
 }
 
 /// Leads, and everybody has everything.
-fn leads_alone(metrics: &RaftMetrics<Types>) -> bool {
+fn is_leader_fully_replicated(metrics: &RaftMetrics<Types>) -> bool {
     let all_matched = metrics
         .replication
         .as_ref()
         .is_some_and(|matched| matched.values().all(|log_id| *log_id == metrics.last_applied));
     metrics.state == ServerState::Leader
-        && is_settled(metrics)
+        && has_stable_membership(metrics)
         && all_matched
         && metrics
             .membership_config

@@ -17,20 +17,20 @@ use waggle_domain::state::outcome::Outcome;
 
 use crate::apply_backlog::ApplyBacklog;
 use crate::codec::Malformed;
-use crate::dormant::{Candidacy, Rest, Wake};
+use crate::dormant::{Dormancy, VoteRequestAction, Wake};
 use crate::error::{Fault, Indeterminate, ProposeError, Unavailable};
 use crate::machine::{Machine, build_snapshot};
 use crate::message::{AppendResponse, Message, Reply, SnapshotHead, VoteCall};
 use crate::ports::{CallKind, Clock, Frame, SnapshotFiles, StateStore};
-use crate::proposal_batch::Outbox;
+use crate::proposal_batch::ProposalQueue;
 use crate::propose::{Admission, HybridClock, Proposal, read_error, stopped, write_error};
 use crate::snapshot_need::SnapshotNeed;
 use crate::state_files::SnapshotData;
 use crate::telemetry;
 use crate::types::{Command, LogId, ReplicaId, SnapshotMeta, Types};
 
-/// For [`Inner::owed`].
-pub(crate) const NOTHING_HEARD: u64 = u64::MAX;
+/// For [`Inner::catch_up_index`].
+pub(crate) const CATCH_UP_INDEX_UNKNOWN: u64 = u64::MAX;
 
 const DIVERGED: &str = "the leader lacks entries that are committed here";
 
@@ -65,18 +65,18 @@ pub(crate) struct Inner {
     pub(crate) state: Arc<dyn StateStore>,
     pub(crate) admission: Arc<Admission>,
     pub(crate) stamps: HybridClock,
-    pub(crate) outbox: Arc<Outbox>,
+    pub(crate) proposal_queue: Arc<ProposalQueue>,
     pub(crate) apply_backlog: ApplyBacklog,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) closing: AtomicBool,
     /// A leader has lacked entries that are committed here, so this may be their only copy.
     pub(crate) has_diverged: AtomicBool,
     pub(crate) snapshot_need: Arc<SnapshotNeed>,
-    pub(crate) rest: Rest,
+    pub(crate) dormancy: Dormancy,
     /// The last entry that an answer of this replica may rest on.
     pub(crate) answered: AtomicU64,
-    /// What was committed when a leader was first heard after the start; [`NOTHING_HEARD`] before.
-    pub(crate) owed: AtomicU64,
+    /// What was committed when a leader was first heard after the start; [`CATCH_UP_INDEX_UNKNOWN`] before.
+    pub(crate) catch_up_index: AtomicU64,
 }
 
 impl ShardHandle {
@@ -124,13 +124,13 @@ impl ShardHandle {
             .map_err(|malformed| Unavailable::CommandUnreadable {
                 why: malformed.to_string(),
             })?;
-        let room = Arc::new(inner.admission.admit(bytes.len())?);
+        let permit = Arc::new(inner.admission.admit(bytes.len())?);
 
-        let (responder, answer) = ProgressResponder::complete_only();
-        let place = inner
-            .outbox
-            .put(&inner.raft, Command(bytes), responder, Arc::clone(&room));
-        match tokio::time::timeout_at(deadline, answer).await {
+        let (responder, response) = ProgressResponder::complete_only();
+        let ticket = inner
+            .proposal_queue
+            .push(&inner.raft, Command(bytes), responder, Arc::clone(&permit));
+        match tokio::time::timeout_at(deadline, response).await {
             Ok(Ok(Ok(written))) => {
                 inner.answered.fetch_max(written.log_id.index, Ordering::Relaxed);
                 Ok(Proposed {
@@ -139,7 +139,7 @@ impl ShardHandle {
                 })
             }
             Ok(Ok(Err(error))) => Err(write_error(error)),
-            Ok(Err(_)) => Err(match place.refused() {
+            Ok(Err(_)) => Err(match ticket.submit_error() {
                 Some(fatal) => stopped(fatal).into(),
                 None => Indeterminate::ReplicaStopped.into(),
             }),
@@ -150,11 +150,11 @@ impl ShardHandle {
     /// Waits until the tables hold every write acknowledged before the call, proven by a quorum; openraft lets reads
     /// share a round. Reading the tables afterwards is the caller's.
     pub async fn linearizable_read(&self, timeout: Duration) -> Result<ReadPoint, Unavailable> {
-        let sleep = self.used();
+        let epoch = self.record_use();
         match within(timeout, self.inner.raft.ensure_linearizable(ReadPolicy::ReadIndex)).await {
             Ok(Ok(read)) => {
-                if let Some(sleep) = sleep {
-                    self.proven(sleep);
+                if let Some(epoch) = epoch {
+                    self.confirm_quorum(epoch);
                 }
                 self.inner.answered.fetch_max(read.index(), Ordering::Relaxed);
                 Ok(ReadPoint {
@@ -194,35 +194,35 @@ impl ShardHandle {
         Ok(match frame.kind {
             CallKind::Append => {
                 let request = AppendEntriesRequest::from_bytes(&frame.body)?;
-                if let Some(why) = self.objection_to(&request) {
+                if let Some(why) = self.rejection_reason(&request) {
                     return Ok(reply::<AppendResponse, _>(Err(why)));
                 }
-                if !self.has_room_for(&request) {
+                if !self.backlog_admits(&request) {
                     return Ok(reply::<AppendResponse, _>(Err(
                         "too many committed entries wait for apply",
                     )));
                 }
-                let _under_way = self.append_begins();
-                let answer = raft.append_entries(request).await.map(AppendResponse::from);
+                let _guard = self.begin_append();
+                let response = raft.append_entries(request).await.map(AppendResponse::from);
                 // One that leads no longer wakes nobody.
-                if matches!(&answer, Ok(answer) if !matches!(answer, AppendResponse::HigherVote(_))) {
+                if matches!(&response, Ok(response) if !matches!(response, AppendResponse::HigherVote(_))) {
                     if frame.alone {
                         self.wake_for(Wake::Message);
                     } else {
-                        self.hears_leader();
+                        self.record_leader_contact();
                     }
                 }
-                reply(answer)
+                reply(response)
             }
             CallKind::Vote | CallKind::PreVote => {
                 let call = VoteCall::from_bytes(&frame.body)?;
-                self.answer_candidate(frame.kind, call).await
+                self.handle_vote_request(frame.kind, call).await
             }
             CallKind::TransferLeader => {
                 let request = TransferLeaderRequest::from_bytes(&frame.body)?;
-                let answer = Reply(raft.handle_transfer_leader(request).await.map_err(|e| e.to_string())).to_bytes();
-                self.hears_leader();
-                answer
+                let response = Reply(raft.handle_transfer_leader(request).await.map_err(|e| e.to_string())).to_bytes();
+                self.record_leader_contact();
+                response
             }
             CallKind::Snapshot => return Err(Malformed::Shape("a snapshot without files")),
             CallKind::Vouch => return Err(Malformed::Shape("a node heartbeat that was sent to a replica")),
@@ -230,7 +230,7 @@ impl ShardHandle {
     }
 
     /// Checks what openraft only asserts in debug builds. A leader can lack committed entries if a disk that elected it went back.
-    fn objection_to(&self, request: &AppendEntriesRequest<Types>) -> Option<&'static str> {
+    fn rejection_reason(&self, request: &AppendEntriesRequest<Types>) -> Option<&'static str> {
         let committed = self.inner.raft.metrics().borrow_watched().local_committed;
         let ids = || {
             request
@@ -249,20 +249,20 @@ impl ShardHandle {
         self.inner.has_diverged.load(Ordering::Relaxed).then_some(DIVERGED)
     }
 
-    fn has_room_for(&self, request: &AppendEntriesRequest<Types>) -> bool {
+    fn backlog_admits(&self, request: &AppendEntriesRequest<Types>) -> bool {
         let metrics = self.inner.raft.metrics();
         let applied = metrics.borrow_watched().last_applied.map(|last| last.index);
         let committed = metrics.borrow_watched().local_committed.map(|last| last.index);
         self.inner.apply_backlog.admit(&request.entries, applied, committed)
     }
 
-    async fn answer_candidate(&self, kind: CallKind, call: VoteCall) -> Bytes {
+    async fn handle_vote_request(&self, kind: CallKind, call: VoteCall) -> Bytes {
         let refused = "the shard is dormant, and its leader's node is alive";
-        match self.judge(call.vote.leader_id.node_id, call.is_leader_transfer) {
-            Candidacy::Judge => {}
-            Candidacy::Refuse => return reply::<VoteResponse<Types>, _>(Err(refused)),
-            Candidacy::RefuseAndSpeak => {
-                self.wake_and_speak(Wake::Message).await;
+        match self.screen_vote_request(call.vote.leader_id.node_id, call.is_leader_transfer) {
+            VoteRequestAction::PassToRaft => {}
+            VoteRequestAction::Refuse => return reply::<VoteResponse<Types>, _>(Err(refused)),
+            VoteRequestAction::RefuseAndWake => {
+                self.wake_and_send_heartbeat(Wake::Message).await;
                 return reply::<VoteResponse<Types>, _>(Err(refused));
             }
         }
@@ -276,11 +276,11 @@ impl ShardHandle {
             let followed = self.inner.raft.with_raft_state(|state| *state.vote_ref());
             request.leadership_transfer_from = followed.await.ok();
         }
-        let answer = self.inner.raft.vote(request).await;
-        if matches!(&answer, Ok(answer) if answer.vote_granted) {
+        let response = self.inner.raft.vote(request).await;
+        if matches!(&response, Ok(response) if response.vote_granted) {
             self.wake_for(Wake::Message);
         }
-        reply(answer)
+        reply(response)
     }
 
     /// Installs a snapshot that has arrived completely; its hashes are checked again.
@@ -293,16 +293,16 @@ impl ShardHandle {
             meta,
             snapshot: SnapshotData::Files(files),
         };
-        let answer: Result<SnapshotResponse<Types>, RaftError<Types>> = self
+        let response: Result<SnapshotResponse<Types>, RaftError<Types>> = self
             .inner
             .raft
             .install_full_snapshot(vote, snapshot)
             .await
             .map_err(Into::into);
-        if answer.is_ok() {
-            self.hears_leader();
+        if response.is_ok() {
+            self.record_leader_contact();
         }
-        Ok(reply(answer))
+        Ok(reply(response))
     }
 
     pub(crate) fn snapshot_need(&self) -> &SnapshotNeed {
@@ -313,8 +313,8 @@ impl ShardHandle {
         self.inner.admission.in_flight()
     }
 
-    pub(crate) fn rest(&self) -> &Rest {
-        &self.inner.rest
+    pub(crate) fn dormancy(&self) -> &Dormancy {
+        &self.inner.dormancy
     }
 
     pub(crate) fn raft(&self) -> &Consensus {
@@ -331,6 +331,6 @@ impl ShardHandle {
     }
 }
 
-fn reply<T: Message, E: std::fmt::Display>(answer: Result<T, E>) -> Bytes {
-    Reply(answer.map_err(|error| error.to_string())).to_bytes()
+fn reply<T: Message, E: std::fmt::Display>(response: Result<T, E>) -> Bytes {
+    Reply(response.map_err(|error| error.to_string())).to_bytes()
 }

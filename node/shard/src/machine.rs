@@ -22,14 +22,14 @@ use crate::codec::{Position, payload_bytes};
 use crate::error::{Fault, StartError};
 use crate::ports::{ApplyObserver, CHECKPOINT_AUTHOR, SnapshotFiles, StateStore};
 use crate::snapshot_need::SnapshotNeed;
-use crate::state_files::{SnapshotData, Source};
+use crate::state_files::{SnapshotData, SnapshotSource};
 use crate::telemetry;
 use crate::types::{Answer, LogEntry, LogId, SnapshotMeta, StoredMembership, Types};
 use crate::worker::Worker;
 
 /// A run is applied in one transaction, whose writes are all in memory until it commits.
-const RUN_ENTRIES_MAX: usize = 1024;
-const RUN_BYTES_MAX: usize = 4 << 20;
+const BATCH_ENTRIES_MAX: usize = 1024;
+const BATCH_BYTES_MAX: usize = 4 << 20;
 const APPLY_THREADS_MAX: usize = 4;
 
 type Snapshot = openraft::type_config::alias::SnapshotOf<Types, SnapshotData>;
@@ -73,7 +73,7 @@ pub struct Machine {
     position: Position,
     /// Up to here the log may be removed; openraft calls it the last snapshot.
     released: SnapshotMeta,
-    files: Arc<Source>,
+    files: Arc<SnapshotSource>,
     need: Arc<SnapshotNeed>,
 }
 
@@ -84,10 +84,10 @@ impl Machine {
         #[cfg(feature = "planted-bugs")]
         let position = crate::planted::position(position);
         let (released, need) = (meta_of(&position), Arc::new(SnapshotNeed::default()));
-        need.rows_have(state.bytes()?);
+        need.set_table_bytes(state.bytes()?);
         Ok(Self {
             shard,
-            files: Source::new(
+            files: SnapshotSource::new(
                 Arc::clone(&state),
                 Arc::clone(&need),
                 Arc::clone(&services.building),
@@ -106,13 +106,14 @@ impl Machine {
     }
 
     /// Counts what a former process left in the log.
-    pub(crate) async fn count<L: RaftLogStorage<Types>>(&self, log: &mut L) -> Result<(), io::Error> {
+    pub(crate) async fn count_inherited_entries<L: RaftLogStorage<Types>>(&self, log: &mut L) -> Result<(), io::Error> {
         let purged = log
             .get_log_state()
             .await?
             .last_purged_log_id
             .map_or(0, |last| last.index);
-        self.need.found(index_of(&self.released).saturating_sub(purged));
+        self.need
+            .set_inherited_entries(index_of(&self.released).saturating_sub(purged));
         Ok(())
     }
 
@@ -135,20 +136,20 @@ impl RaftStateMachine<Types> for Machine {
         S: Stream<Item = Result<EntryResponder<Types>, io::Error>> + Unpin + Send,
     {
         loop {
-            let (run, bytes) = next_run(&mut entries).await?;
-            if run.is_empty() {
+            let (batch, bytes) = next_batch(&mut entries).await?;
+            if batch.is_empty() {
                 return Ok(());
             }
-            let count = run.len() as u64;
+            let count = batch.len() as u64;
             let (shard, position) = (self.shard, self.position.clone());
             let (state, observer) = (Arc::clone(&self.state), Arc::clone(&self.services.observer));
             let applied = self
                 .services
                 .applier(self.shard)
-                .run(move || apply_run(shard, &*state, &*observer, position, run))
+                .run(move || apply_batch(shard, &*state, &*observer, position, batch))
                 .await?;
             self.position = applied?;
-            self.need.applied(count, bytes as u64);
+            self.need.record_applied(count, bytes as u64);
         }
     }
 
@@ -159,7 +160,7 @@ impl RaftStateMachine<Types> for Machine {
     async fn get_snapshot_builder(&mut self) -> Release {
         self.released = meta_of(&self.position);
         self.files.release(index_of(&self.released));
-        self.need.released();
+        self.need.record_release();
         Release {
             state: Arc::clone(&self.state),
             need: Arc::clone(&self.need),
@@ -174,16 +175,16 @@ impl RaftStateMachine<Types> for Machine {
             SnapshotData::Files(files) => files,
             // Only openraft's own tests hand over what never travelled.
             SnapshotData::Unwritten(files) => files
-                .written(meta)
+                .get_or_write(meta)
                 .await?
                 .map(|written| written.files)
-                .ok_or_else(gone)?,
+                .ok_or_else(outdated_snapshot)?,
         };
         let (state, meta) = (Arc::clone(&self.state), meta.clone());
         self.position = blocking(move || state.install_snapshot(&meta, &files)).await?;
         self.released = meta_of(&self.position);
         self.files.release(index_of(&self.released));
-        self.need.released();
+        self.need.record_release();
         self.services.observer.replaced(self.shard);
         telemetry::snapshot("in", started);
         Ok(())
@@ -193,12 +194,12 @@ impl RaftStateMachine<Types> for Machine {
         // The position that openraft knows, and never a later one: files that are there may be older than the tables.
         Ok(self.released.last_log_id.is_some().then(|| Snapshot {
             meta: self.released.clone(),
-            snapshot: self.files.promise(),
+            snapshot: self.files.unwritten(),
         }))
     }
 }
 
-fn gone() -> io::Error {
+fn outdated_snapshot() -> io::Error {
     io::Error::other("the snapshot is outdated")
 }
 
@@ -217,7 +218,7 @@ fn index_of(meta: &SnapshotMeta) -> u64 {
 pub struct Release {
     state: Arc<dyn StateStore>,
     need: Arc<SnapshotNeed>,
-    files: Arc<Source>,
+    files: Arc<SnapshotSource>,
     upto: SnapshotMeta,
 }
 
@@ -231,11 +232,11 @@ impl RaftSnapshotBuilder<Types> for Release {
             state.bytes()
         })
         .await?;
-        self.need.rows_have(bytes);
+        self.need.set_table_bytes(bytes);
         telemetry::log_released();
         Ok(Snapshot {
             meta: self.upto.clone(),
-            snapshot: self.files.promise(),
+            snapshot: self.files.unwritten(),
         })
     }
 }
@@ -258,31 +259,31 @@ async fn blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T, Fault> + S
 }
 
 /// Entries to be applied together, and the bytes of their payloads.
-async fn next_run<S>(entries: &mut S) -> Result<(Vec<EntryResponder<Types>>, usize), io::Error>
+async fn next_batch<S>(entries: &mut S) -> Result<(Vec<EntryResponder<Types>>, usize), io::Error>
 where
     S: Stream<Item = Result<EntryResponder<Types>, io::Error>> + Unpin + Send,
 {
-    let (mut run, mut bytes) = (Vec::new(), 0);
-    while run.len() < RUN_ENTRIES_MAX && bytes < RUN_BYTES_MAX {
+    let (mut batch, mut bytes) = (Vec::new(), 0);
+    while batch.len() < BATCH_ENTRIES_MAX && bytes < BATCH_BYTES_MAX {
         let Some(item) = entries.try_next().await? else { break };
         bytes += payload_bytes(&item.0.payload);
-        run.push(item);
+        batch.push(item);
     }
-    Ok((run, bytes))
+    Ok((batch, bytes))
 }
 
-fn apply_run(
+fn apply_batch(
     shard: ShardId,
     state: &dyn StateStore,
     observer: &dyn ApplyObserver,
     mut position: Position,
-    run: Vec<EntryResponder<Types>>,
+    batch: Vec<EntryResponder<Types>>,
 ) -> Result<Position, Fault> {
     let mut transaction = state.begin();
-    let mut answers: Vec<(ApplyResponder<Types>, Outcome)> = Vec::with_capacity(run.len());
+    let mut responses: Vec<(ApplyResponder<Types>, Outcome)> = Vec::with_capacity(batch.len());
     let mut effects: Vec<Effects> = Vec::new();
-    let mut commands = Vec::with_capacity(run.len());
-    for (entry, responder) in run {
+    let mut commands = Vec::with_capacity(batch.len());
+    for (entry, responder) in batch {
         check_order(&position, &entry)?;
         let index = entry.log_id.index;
         let mut is_checkpoint = false;
@@ -326,7 +327,7 @@ fn apply_run(
             transaction = state.begin();
         }
         if let Some(responder) = responder {
-            answers.push((responder, outcome));
+            responses.push((responder, outcome));
         }
     }
     transaction.commit(&position)?;
@@ -334,7 +335,7 @@ fn apply_run(
     if let Some(last) = position.applied.filter(|_| !effects.is_empty()) {
         observer.applied(shard, last.index, &effects);
     }
-    for (responder, outcome) in answers {
+    for (responder, outcome) in responses {
         responder.send(Answer(outcome));
     }
     Ok(position)

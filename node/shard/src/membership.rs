@@ -17,7 +17,7 @@ use crate::types::{Member, ReplicaId};
 
 /// How often a leader asks again for the transfer of its office. The first request can come before the other side has
 /// the last entry, and then nothing happens.
-const TRANSFER_AGAIN: Duration = Duration::from_millis(50);
+const TRANSFER_RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// What the leader knows of another member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,14 +79,14 @@ impl ShardHandle {
             .into_iter()
             .filter(|(replica, _)| *replica != metrics.id)
             .map(|(replica, matched)| {
-                let has_its_log = !self
-                    .rest()
+                let is_log_intact = !self
+                    .dormancy()
                     .signals
                     .acknowledgements
                     .is_reverted(replica, metrics.current_term);
-                let heard = heard.get(&replica).copied().flatten().filter(|_| has_its_log);
+                let heard = heard.get(&replica).copied().flatten().filter(|_| is_log_intact);
                 let follower = Follower {
-                    matched: matched.filter(|_| has_its_log).map(|log_id| log_id.index),
+                    matched: matched.filter(|_| is_log_intact).map(|log_id| log_id.index),
                     heard_ago: heard.map(|at| at.into_inner().elapsed()),
                 };
                 (replica, follower)
@@ -97,7 +97,7 @@ impl ShardHandle {
     /// The members that have lost entries which they had acknowledged to this leader.
     pub fn reverted_followers(&self) -> Vec<ReplicaId> {
         let term = self.raft().metrics().borrow_watched().current_term;
-        let is_reverted = |replica: &ReplicaId| self.rest().signals.acknowledgements.is_reverted(*replica, term);
+        let is_reverted = |replica: &ReplicaId| self.dormancy().signals.acknowledgements.is_reverted(*replica, term);
         self.followers().into_keys().filter(is_reverted).collect()
     }
 
@@ -117,16 +117,16 @@ impl ShardHandle {
         loop {
             // Consensus that waits for its disk takes nothing once its queue is full.
             match timeout_at(deadline, self.raft().trigger().transfer_leader(to)).await {
-                Ok(told) => told.map_err(|fatal| stopped(&fatal))?,
+                Ok(triggered) => triggered.map_err(|fatal| stopped(&fatal))?,
                 Err(_) => return Err(Unavailable::NoQuorum),
             }
-            let again = (Instant::now() + TRANSFER_AGAIN).min(deadline);
+            let retry_at = (Instant::now() + TRANSFER_RETRY_INTERVAL).min(deadline);
             loop {
                 let leader = metrics.borrow_watched().current_leader;
                 if leader.is_some_and(|leader| leader != self.status().replica) {
                     return Ok(started.elapsed());
                 }
-                match timeout_at(again, metrics.changed()).await {
+                match timeout_at(retry_at, metrics.changed()).await {
                     Ok(Ok(())) => {}
                     Ok(Err(_)) => return Err(Unavailable::ShuttingDown),
                     Err(_) => break,

@@ -9,8 +9,8 @@ use openraft::raft::{
 use waggle_domain::cluster::meta::ShardId;
 
 use crate::codec::{Input, Malformed, put_entry, put_log_id, put_membership, put_option, put_u32, put_u64, put_vote};
-use crate::dormant::Point;
-use crate::node_heartbeat::VOUCHED_MAX;
+use crate::dormant::DormancyPoint;
+use crate::node_heartbeat::DORMANT_LEADERS_MAX;
 use crate::ports::{CallKind, Frame};
 use crate::types::{LogId, ReplicaId, SnapshotMeta, StoredMembership, Types, Vote};
 
@@ -291,35 +291,35 @@ impl Message for SnapshotResponse<Types> {
 
 /// A node says that it is there, and now and then which of its leaders sleep.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Vouch {
+pub(crate) struct NodeHeartbeat {
     pub(crate) node: u64,
     /// Another one after each start of the node.
     pub(crate) incarnation: u64,
     /// All leaders that sleep and have followers on the receiving node, if they are told.
-    pub(crate) sleeping: Option<Vec<Vouched>>,
+    pub(crate) dormant_leaders: Option<Vec<DormantLeader>>,
 }
 
 /// A leader that sleeps, and where its follower has to stand to sleep as well.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Vouched {
+pub(crate) struct DormantLeader {
     pub(crate) shard: ShardId,
     pub(crate) from: ReplicaId,
     pub(crate) to: ReplicaId,
-    pub(crate) point: Point,
+    pub(crate) point: DormancyPoint,
 }
 
-impl Message for Vouch {
+impl Message for NodeHeartbeat {
     fn put(&self, out: &mut Vec<u8>) {
         put_u64(out, self.node);
         put_u64(out, self.incarnation);
-        put_option(out, self.sleeping.as_ref(), |out, sleeping| {
-            put_u32(out, u32::try_from(sleeping.len()).unwrap_or(u32::MAX));
-            for vouched in sleeping {
-                put_u32(out, vouched.shard.0);
-                put_u64(out, vouched.from);
-                put_u64(out, vouched.to);
-                put_vote(out, &vouched.point.vote);
-                put_log_id(out, &vouched.point.last);
+        put_option(out, self.dormant_leaders.as_ref(), |out, dormant_leaders| {
+            put_u32(out, u32::try_from(dormant_leaders.len()).unwrap_or(u32::MAX));
+            for leader in dormant_leaders {
+                put_u32(out, leader.shard.0);
+                put_u64(out, leader.from);
+                put_u64(out, leader.to);
+                put_vote(out, &leader.point.vote);
+                put_log_id(out, &leader.point.last);
             }
         });
     }
@@ -327,32 +327,32 @@ impl Message for Vouch {
     fn read(input: &mut Input<'_>) -> Result<Self, Malformed> {
         let node = input.u64()?;
         let incarnation = input.u64()?;
-        let sleeping = input.option(|input| {
+        let dormant_leaders = input.option(|input| {
             let count = count(input)?;
-            (0..count).map(|_| vouched(input)).collect()
+            (0..count).map(|_| read_dormant_leader(input)).collect()
         })?;
         Ok(Self {
             node,
             incarnation,
-            sleeping,
+            dormant_leaders,
         })
     }
 }
 
 fn count(input: &mut Input<'_>) -> Result<u32, Malformed> {
     let count = input.u32()?;
-    if count as usize > VOUCHED_MAX {
+    if count as usize > DORMANT_LEADERS_MAX {
         return Err(Malformed::Shape("the count of dormant leaders"));
     }
     Ok(count)
 }
 
-fn vouched(input: &mut Input<'_>) -> Result<Vouched, Malformed> {
-    Ok(Vouched {
+fn read_dormant_leader(input: &mut Input<'_>) -> Result<DormantLeader, Malformed> {
+    Ok(DormantLeader {
         shard: ShardId(input.u32()?),
         from: input.u64()?,
         to: input.u64()?,
-        point: Point {
+        point: DormancyPoint {
             vote: input.vote()?,
             last: input.log_id()?,
         },
@@ -361,11 +361,11 @@ fn vouched(input: &mut Input<'_>) -> Result<Vouched, Malformed> {
 
 /// The shards whose followers do not sleep under their leader.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct VouchAnswer {
+pub(crate) struct NodeHeartbeatResponse {
     pub(crate) refused: Vec<ShardId>,
 }
 
-impl Message for VouchAnswer {
+impl Message for NodeHeartbeatResponse {
     fn put(&self, out: &mut Vec<u8>) {
         put_u32(out, u32::try_from(self.refused.len()).unwrap_or(u32::MAX));
         for shard in &self.refused {
@@ -433,23 +433,23 @@ mod tests {
     #[test]
     fn messages_read_back() {
         check(VoteCall::from(VoteRequest::new(vote(), Some(log_id()))));
-        let vouched = |shard| Vouched {
+        let leader = |shard| DormantLeader {
             shard: ShardId(shard),
             from: 7,
             to: 8,
-            point: Point {
+            point: DormancyPoint {
                 vote: vote(),
                 last: log_id(),
             },
         };
-        for sleeping in [None, Some(Vec::new()), Some(vec![vouched(1), vouched(2)])] {
-            check(Vouch {
+        for dormant_leaders in [None, Some(Vec::new()), Some(vec![leader(1), leader(2)])] {
+            check(NodeHeartbeat {
                 node: 3,
                 incarnation: u64::MAX,
-                sleeping,
+                dormant_leaders,
             });
         }
-        check(VouchAnswer {
+        check(NodeHeartbeatResponse {
             refused: vec![ShardId(4), ShardId(9)],
         });
         check(Reply(Ok(VoteResponse::<Types>::new(vote(), None, true))));

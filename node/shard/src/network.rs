@@ -34,14 +34,14 @@ const APPENDS_IN_FLIGHT_MAX: usize = 8;
 
 /// How long a request without entries waits for one with some. A client that has its answer sends its next write by then, and
 /// a message to each follower is saved; followers apply what is committed so much later.
-const NOTICE_HELD_MAX: Duration = Duration::from_millis(1);
+const COMMIT_NOTICE_DELAY_MAX: Duration = Duration::from_millis(1);
 
 /// How long a follower has to say that it is there before files are written for it.
-const GREETING_TIME_MAX: Duration = Duration::from_secs(2);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long a follower may take for entries. openraft's own limit, meant for heartbeats, is shorter than a
 /// slow sync: the follower has the entries then, and would be sent them again.
-const APPEND_TIME_MAX: Duration = Duration::from_secs(1);
+const APPEND_TIMEOUT: Duration = Duration::from_secs(1);
 
 type RpcError = RPCError<Types>;
 type Snapshot = openraft::type_config::alias::SnapshotOf<Types, SnapshotData>;
@@ -50,7 +50,7 @@ type Snapshot = openraft::type_config::alias::SnapshotOf<Types, SnapshotData>;
 #[derive(Default)]
 pub(crate) struct LeaderSignals {
     /// The replica is an awake leader, and no majority responds to it.
-    pub(crate) alone: AtomicBool,
+    pub(crate) quorum_lost: AtomicBool,
     /// No appends may be sent: see `check_quorum.rs`.
     pub(crate) suspended: AtomicBool,
     pub(crate) acknowledgements: Acknowledgements,
@@ -60,7 +60,7 @@ pub(crate) struct LeaderSignals {
 pub(crate) struct Network {
     shard: ShardId,
     from: ReplicaId,
-    wire: Arc<dyn Transport>,
+    transport: Arc<dyn Transport>,
     signals: Arc<LeaderSignals>,
     heartbeat_timeout: Duration,
 }
@@ -69,14 +69,14 @@ impl Network {
     pub(crate) fn new(
         shard: ShardId,
         from: ReplicaId,
-        wire: &Arc<dyn Transport>,
+        transport: &Arc<dyn Transport>,
         signals: Arc<LeaderSignals>,
         heartbeat_timeout: Duration,
     ) -> Self {
         Self {
             shard,
             from,
-            wire: Arc::clone(wire),
+            transport: Arc::clone(transport),
             signals,
             heartbeat_timeout,
         }
@@ -95,10 +95,10 @@ impl RaftNetworkFactory<Types> for Network {
         };
         Connection {
             target,
-            wire: Arc::clone(&self.wire),
+            transport: Arc::clone(&self.transport),
             signals: Arc::clone(&self.signals),
             // For commit notices, too: the follower responds to them only after it has synced the entries before.
-            append_timeout: APPEND_TIME_MAX.max(self.heartbeat_timeout),
+            append_timeout: APPEND_TIMEOUT.max(self.heartbeat_timeout),
         }
     }
 
@@ -112,7 +112,7 @@ impl RaftNetworkFactory<Types> for Network {
 /// The way to one other replica.
 pub(crate) struct Connection {
     target: Target,
-    wire: Arc<dyn Transport>,
+    transport: Arc<dyn Transport>,
     signals: Arc<LeaderSignals>,
     /// It replaces the timeout that openraft passes, which is only the heartbeat interval.
     append_timeout: Duration,
@@ -125,16 +125,16 @@ impl Connection {
         request: &Q,
         timeout: Duration,
     ) -> impl Future<Output = Result<A, RpcError>> + Send + use<Q, A> {
-        let answer = if kind == CallKind::Append && self.signals.suspended.load(Ordering::Relaxed) {
+        let response = if kind == CallKind::Append && self.signals.suspended.load(Ordering::Relaxed) {
             let why = "appends are suspended: the leader has lost its quorum".to_owned();
             std::future::ready(Err(TransportError::Unreachable(why))).boxed()
         } else {
             let mut frame = request.frame(kind);
-            frame.alone = self.signals.alone.load(Ordering::Relaxed);
-            self.wire.call(&self.target, frame, timeout)
+            frame.alone = self.signals.quorum_lost.load(Ordering::Relaxed);
+            self.transport.call(&self.target, frame, timeout)
         };
         let target = self.target.clone();
-        async move { read_answer(&target, kind, answer.await) }
+        async move { decode_response(&target, kind, response.await) }
     }
 
     /// A follower whose log went back counts as unreachable, so that its responses confirm nothing.
@@ -200,11 +200,11 @@ impl RaftNetworkV2<Types> for Connection {
         let connection = &*self;
         // The frame enters the wire inside of `map`, in the order of the stream; only the answers are waited for
         // together.
-        let answers = without_lone_notices(input)
+        let responses = coalesce_commit_notices(input)
             .map(move |rpc| {
                 let last = last_log_id(&rpc);
-                let answer = connection.append(&rpc);
-                async move { (last, answer.await) }
+                let response = connection.append(&rpc);
+                async move { (last, response.await) }
             })
             .buffered(APPENDS_IN_FLIGHT_MAX)
             .scan(false, |ended, (last, result)| {
@@ -215,7 +215,7 @@ impl RaftNetworkV2<Types> for Connection {
                 *ended = !matches!(&result, Ok(Ok(matched)) if *matched == last);
                 std::future::ready(Some(result))
             });
-        std::future::ready(Ok(answers.boxed())).boxed()
+        std::future::ready(Ok(responses.boxed())).boxed()
     }
 
     async fn vote(&mut self, rpc: VoteRequest<Types>, option: RPCOption) -> Result<VoteResponse<Types>, RpcError> {
@@ -236,20 +236,20 @@ impl RaftNetworkV2<Types> for Connection {
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         let sending = async {
             // Nobody writes files for a node that is away.
-            let greeting = AppendEntriesRequest::<Types> {
+            let probe = AppendEntriesRequest::<Types> {
                 vote,
                 prev_log_id: None,
                 entries: Vec::new(),
                 leader_commit: None,
             };
-            let timeout = GREETING_TIME_MAX.min(option.soft_ttl());
-            if let AppendResponse::HigherVote(higher) = self.call(CallKind::Append, &greeting, timeout).await? {
+            let timeout = PROBE_TIMEOUT.min(option.soft_ttl());
+            if let AppendResponse::HigherVote(higher) = self.call(CallKind::Append, &probe, timeout).await? {
                 return Ok(SnapshotResponse::new(higher));
             }
-            let (meta, files, _sending) = match snapshot.snapshot {
+            let (meta, files, _transfer) = match snapshot.snapshot {
                 SnapshotData::Files(files) => (snapshot.meta, files, None),
                 SnapshotData::Unwritten(files) => {
-                    let written = files.written(&snapshot.meta).await.map_err(|fault| {
+                    let written = files.get_or_write(&snapshot.meta).await.map_err(|fault| {
                         tracing::warn!(shard = %self.target.shard, %fault, "a snapshot was not written; retrying");
                         unreachable_because(fault.to_string())
                     })?;
@@ -257,15 +257,17 @@ impl RaftNetworkV2<Types> for Connection {
                         let old = io::Error::other("the snapshot is outdated");
                         return Err(RPCError::Network(NetworkError::new(&old)));
                     };
-                    (written.meta, written.files, Some(written.sending))
+                    (written.meta, written.files, Some(written.transfer))
                 }
             };
             let frame = SnapshotHead { vote, meta }.frame(CallKind::Snapshot);
-            let sent = self.wire.send_snapshot(&self.target, frame, files, option.soft_ttl());
-            read_answer(&self.target, CallKind::Snapshot, sent.await)
+            let sent = self
+                .transport
+                .send_snapshot(&self.target, frame, files, option.soft_ttl());
+            decode_response(&self.target, CallKind::Snapshot, sent.await)
         };
         match select(Box::pin(sending), Box::pin(cancel)).await {
-            Either::Left((answer, _)) => answer.map_err(StreamingError::from),
+            Either::Left((response, _)) => response.map_err(StreamingError::from),
             Either::Right((closed, _)) => Err(StreamingError::Closed(closed)),
         }
     }
@@ -284,13 +286,13 @@ fn last_log_id(request: &AppendEntriesRequest<Types>) -> Option<LogId> {
 }
 
 /// Leaves out requests that tell a new commit index alone, if one with entries follows at once and tells it, too.
-fn without_lone_notices<S>(input: S) -> impl Stream<Item = AppendEntriesRequest<Types>> + Send
+fn coalesce_commit_notices<S>(input: S) -> impl Stream<Item = AppendEntriesRequest<Types>> + Send
 where
     S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
 {
     futures::stream::unfold(input.fuse(), |mut input| async move {
         let mut request = input.next().await?;
-        let until = tokio::time::Instant::now() + NOTICE_HELD_MAX;
+        let until = tokio::time::Instant::now() + COMMIT_NOTICE_DELAY_MAX;
         while request.entries.is_empty() {
             match tokio::time::timeout_at(until, input.next()).await {
                 Ok(Some(next)) => request = next,
@@ -301,12 +303,12 @@ where
     })
 }
 
-fn read_answer<A: Message>(
+fn decode_response<A: Message>(
     target: &Target,
     kind: CallKind,
-    answer: Result<Bytes, TransportError>,
+    response: Result<Bytes, TransportError>,
 ) -> Result<A, RpcError> {
-    let bytes = answer.map_err(|error| match error {
+    let bytes = response.map_err(|error| match error {
         TransportError::Unreachable(_) => RPCError::Unreachable(Unreachable::new(&error)),
         TransportError::Timeout { after } => RPCError::Timeout(TimeoutError {
             action: action(kind),
@@ -317,7 +319,7 @@ fn read_answer<A: Message>(
         TransportError::Lost(_) => RPCError::Network(NetworkError::new(&error)),
     })?;
     match Reply::<A>::from_bytes(&bytes) {
-        Ok(Reply(Ok(answer))) => Ok(answer),
+        Ok(Reply(Ok(response))) => Ok(response),
         Ok(Reply(Err(why))) => Err(unreachable_because(format!(
             "replica {} does not respond: {why}",
             target.to

@@ -20,83 +20,83 @@ type Responder = openraft::type_config::alias::WriteResponderOf<Types>;
 
 /// What waits to be handed over. Each proposal holds its room, also when its caller has given up: so admission bounds it.
 #[derive(Default)]
-pub(crate) struct Outbox(Mutex<Waiting>);
+pub(crate) struct ProposalQueue(Mutex<Batch>);
 
 #[derive(Default)]
-struct Waiting {
+struct Batch {
     proposals: Vec<(Command, Responder, Arc<Permit>)>,
-    course: Arc<BatchProgress>,
+    progress: Arc<BatchProgress>,
 }
 
 /// How far the proposals of one handing over got.
 #[derive(Default)]
 struct BatchProgress {
-    taken: AtomicUsize,
-    refused: OnceLock<Fatal<Types>>,
+    submitted: AtomicUsize,
+    error: OnceLock<Fatal<Types>>,
 }
 
 /// The place of one proposal.
-pub(crate) struct Place {
-    course: Arc<BatchProgress>,
-    number: usize,
+pub(crate) struct Ticket {
+    progress: Arc<BatchProgress>,
+    index: usize,
 }
 
-impl Outbox {
+impl ProposalQueue {
     /// Hands a proposal over as soon as everything has run that is ready to run now. Whoever stops waiting for the answer
     /// stops nothing.
-    pub(crate) fn put(
+    pub(crate) fn push(
         self: &Arc<Self>,
         raft: &Consensus,
         command: Command,
         responder: Responder,
-        room: Arc<Permit>,
-    ) -> Place {
-        let mut waiting = self.0.lock();
-        let place = Place {
-            course: Arc::clone(&waiting.course),
-            number: waiting.proposals.len(),
+        permit: Arc<Permit>,
+    ) -> Ticket {
+        let mut batch = self.0.lock();
+        let ticket = Ticket {
+            progress: Arc::clone(&batch.progress),
+            index: batch.proposals.len(),
         };
-        waiting.proposals.push((command, responder, room));
-        drop(waiting);
-        if place.number == 0 {
+        batch.proposals.push((command, responder, permit));
+        drop(batch);
+        if ticket.index == 0 {
             #[expect(
                 clippy::disallowed_methods,
                 reason = "it ends when consensus has taken what waits, or has ended"
             )]
-            tokio::spawn(hand_over(Arc::clone(self), raft.clone()));
+            tokio::spawn(submit_batch(Arc::clone(self), raft.clone()));
         }
-        place
+        ticket
     }
 }
 
-impl Place {
+impl Ticket {
     /// Why consensus never saw the proposal, once its responder is gone. None: it may have.
-    pub(crate) fn refused(&self) -> Option<&Fatal<Types>> {
-        let refused = self.course.refused.get()?;
-        (self.number >= self.course.taken.load(Ordering::Acquire)).then_some(refused)
+    pub(crate) fn submit_error(&self) -> Option<&Fatal<Types>> {
+        let error = self.progress.error.get()?;
+        (self.index >= self.progress.submitted.load(Ordering::Acquire)).then_some(error)
     }
 }
 
-async fn hand_over(outbox: Arc<Outbox>, raft: Consensus) {
-    last_in_line().await;
-    let Waiting { proposals, course } = mem::take(&mut *outbox.0.lock());
+async fn submit_batch(queue: Arc<ProposalQueue>, raft: Consensus) {
+    yield_to_ready_tasks().await;
+    let Batch { proposals, progress } = mem::take(&mut *queue.0.lock());
     let mut proposals = proposals.into_iter();
-    for (command, responder, _room) in proposals.by_ref() {
+    for (command, responder, _permit) in proposals.by_ref() {
         if let Err(fatal) = raft.client_write_ff(command, Some(responder)).await {
             // Before the others lose their responders, and look here.
-            let _ = course.refused.set(fatal);
+            let _ = progress.error.set(fatal);
             return;
         }
-        course.taken.fetch_add(1, Ordering::Release);
+        progress.submitted.fetch_add(1, Ordering::Release);
     }
 }
 
 /// Lets everything run first that is ready to run. Not tokio's `yield_now`, which waits for its own worker thread alone,
 /// whatever that is busy with.
-async fn last_in_line() {
-    let mut has_waited = false;
+async fn yield_to_ready_tasks() {
+    let mut has_yielded = false;
     std::future::poll_fn(|cx| {
-        if mem::replace(&mut has_waited, true) {
+        if mem::replace(&mut has_yielded, true) {
             return Poll::Ready(());
         }
         cx.waker().wake_by_ref();

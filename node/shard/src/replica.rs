@@ -19,12 +19,12 @@ use waggle_domain::cluster::meta::ShardId;
 use crate::apply_backlog::ApplyBacklog;
 use crate::codec::Malformed;
 use crate::consensus::{build, elect_single_voter, ends, is_member, stop};
-use crate::dormant::Rest;
+use crate::dormant::Dormancy;
 use crate::error::{Fault, ShutdownTimeout, StartError};
-use crate::handle::{Inner, NOTHING_HEARD, ShardHandle};
+use crate::handle::{CATCH_UP_INDEX_UNKNOWN, Inner, ShardHandle};
 use crate::machine::{Machine, Services};
 use crate::network::Network;
-use crate::node_heartbeat::{self, Neighbours};
+use crate::node_heartbeat::{self, PeerTracker};
 use crate::ports::{ApplyObserver, Clock, StateStore, Storage, Transport};
 use crate::propose::{Admission, HybridClock};
 use crate::settings::Settings;
@@ -96,7 +96,7 @@ pub struct Shards {
     handles: Arc<RwLock<BTreeMap<ShardId, ShardHandle>>>,
     /// Numbers for operators, and the sleep of shards. They end with this.
     keepers: JoinSet<()>,
-    neighbours: Arc<Neighbours>,
+    peers: Arc<PeerTracker>,
     services: Services,
     settings: Arc<Settings>,
     apply_threads: Vec<JoinHandle<()>>,
@@ -141,20 +141,20 @@ impl Shards {
         keepers.spawn(telemetry::sample(all(&handles)).instrument(span.clone()));
         let snapshots = snapshot_need::trigger(all(&handles), settings.snapshot_after_entries);
         keepers.spawn(snapshots.instrument(span));
-        let neighbours = Arc::new(Neighbours::new(&settings));
+        let peers = Arc::new(PeerTracker::new(&settings));
         let found = Arc::clone(&handles);
-        let vouching = node_heartbeat::keep(
+        let heartbeats = node_heartbeat::run(
             all(&handles),
             move |shard| reading(&found).get(&shard).cloned(),
-            Arc::clone(&neighbours),
+            Arc::clone(&peers),
             Arc::clone(&ports.wire),
             Arc::clone(&settings),
         );
-        keepers.spawn(vouching.instrument(tracing::info_span!("shard_sleep")));
+        keepers.spawn(heartbeats.instrument(tracing::info_span!("shard_sleep")));
         let shards = Self {
             handles,
             keepers,
-            neighbours,
+            peers,
             services,
             settings,
             apply_threads,
@@ -181,7 +181,7 @@ impl Shards {
 
     /// Answers what another node says of its leaders that sleep.
     pub fn answer_vouch(&self, body: &[u8]) -> Result<Bytes, Malformed> {
-        self.neighbours.answer(body, |shard| self.get(shard))
+        self.peers.handle_heartbeat(body, |shard| self.get(shard))
     }
 
     /// Opens and starts one more replica. One that runs already is a success.
@@ -272,8 +272,8 @@ async fn start_replica<S: Storage>(
         why,
     };
 
-    let rest = Rest::new();
-    let signals = Arc::clone(&rest.signals);
+    let dormancy = Dormancy::new();
+    let signals = Arc::clone(&dormancy.signals);
     let network = Network::new(shard, replica, &ports.wire, signals, settings.heartbeat_timeout());
     let raft_config = Arc::new(settings.config(shard.to_string())?);
     let raft = build(replica, raft_config, network, log, machine)
@@ -316,15 +316,15 @@ async fn start_replica<S: Storage>(
         state,
         admission: Arc::new(Admission::new(Arc::clone(settings))),
         stamps: HybridClock::default(),
-        outbox: Arc::default(),
+        proposal_queue: Arc::default(),
         apply_backlog: ApplyBacklog::default(),
         clock: Arc::clone(&ports.clock),
         closing: AtomicBool::new(false),
         has_diverged: AtomicBool::new(false),
         snapshot_need,
-        rest,
+        dormancy,
         answered: AtomicU64::new(0),
-        owed: AtomicU64::new(NOTHING_HEARD),
+        catch_up_index: AtomicU64::new(CATCH_UP_INDEX_UNKNOWN),
     }))
 }
 

@@ -12,7 +12,7 @@ use tokio::sync::{Mutex, Semaphore};
 use crate::error::Fault;
 use crate::machine::build_snapshot;
 use crate::ports::{SnapshotFiles, StateStore};
-use crate::snapshot_need::{Sending, SnapshotNeed};
+use crate::snapshot_need::{SnapshotNeed, TransferGuard};
 use crate::types::SnapshotMeta;
 
 /// What openraft passes around as the data of a snapshot.
@@ -26,30 +26,30 @@ pub enum SnapshotData {
 
 /// A promise of files.
 #[derive(Clone)]
-pub struct Unwritten(Arc<Source>);
+pub struct Unwritten(Arc<SnapshotSource>);
 
 /// Files for a follower.
-pub(crate) struct Written {
+pub(crate) struct PreparedSnapshot {
     /// What they hold: at least what openraft knows.
     pub(crate) meta: SnapshotMeta,
     pub(crate) files: SnapshotFiles,
     /// To be held until they have arrived: the log stays meanwhile.
-    pub(crate) sending: Sending,
+    pub(crate) transfer: TransferGuard,
 }
 
 /// Where the files of a replica come from.
-pub(crate) struct Source {
+pub(crate) struct SnapshotSource {
     state: Arc<dyn StateStore>,
     need: Arc<SnapshotNeed>,
     /// Of this node: at most one snapshot is written at a time.
     building: Arc<Semaphore>,
     /// One writes; others wait, and take what he wrote.
-    turn: Arc<Mutex<()>>,
+    write_lock: Arc<Mutex<()>>,
     /// Entries up to here may be gone from the log: older files lead nowhere.
     released: AtomicU64,
 }
 
-impl Source {
+impl SnapshotSource {
     pub(crate) fn new(
         state: Arc<dyn StateStore>,
         need: Arc<SnapshotNeed>,
@@ -60,7 +60,7 @@ impl Source {
             state,
             need,
             building,
-            turn: Arc::default(),
+            write_lock: Arc::default(),
             released: AtomicU64::new(released),
         })
     }
@@ -69,7 +69,7 @@ impl Source {
         self.released.fetch_max(index, Ordering::SeqCst);
     }
 
-    pub(crate) fn promise(self: &Arc<Self>) -> SnapshotData {
+    pub(crate) fn unwritten(self: &Arc<Self>) -> SnapshotData {
         SnapshotData::Unwritten(Unwritten(Arc::clone(self)))
     }
 }
@@ -77,18 +77,18 @@ impl Source {
 impl Unwritten {
     /// The files, written if there are none. None: the log went on from the position that openraft `knows`, and would not
     /// lead on from there.
-    pub(crate) async fn written(&self, knows: &SnapshotMeta) -> Result<Option<Written>, Fault> {
+    pub(crate) async fn get_or_write(&self, known: &SnapshotMeta) -> Result<Option<PreparedSnapshot>, Fault> {
         let source = Arc::clone(&self.0);
-        let sending = source.need.sending();
+        let transfer = source.need.begin_transfer();
         let released = source.released.load(Ordering::SeqCst);
-        if knows.last_log_id.is_none_or(|last| last.index < released) {
+        if known.last_log_id.is_none_or(|last| last.index < released) {
             return Ok(None);
         }
-        let turn = Arc::clone(&source.turn).lock_owned().await;
+        let write_lock = Arc::clone(&source.write_lock).lock_owned().await;
         let permit = Arc::clone(&source.building).acquire_owned().await.ok();
         let writing = tokio::task::spawn_blocking(move || {
             // Here and not outside: a caller who gives up does not stop the work.
-            let _held = (turn, permit);
+            let _held = (write_lock, permit);
             match source.state.current_snapshot()? {
                 Some((meta, files)) if meta.last_log_id.is_some_and(|last| last.index >= released) => Ok((meta, files)),
                 _ => build_snapshot(&*source.state, None),
@@ -97,6 +97,6 @@ impl Unwritten {
         let (meta, files) = writing
             .await
             .map_err(|error| Fault::new("shard_worker_gone", format!("write a snapshot: {error}")))??;
-        Ok(Some(Written { meta, files, sending }))
+        Ok(Some(PreparedSnapshot { meta, files, transfer }))
     }
 }

@@ -7,7 +7,7 @@ use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
 use waggle_domain::cluster::meta::ShardId;
 
-use crate::handle::{NOTHING_HEARD, ShardHandle};
+use crate::handle::{CATCH_UP_INDEX_UNKNOWN, ShardHandle};
 use crate::types::{LogId, Member, ReplicaId};
 
 /// A replica's part in its shard.
@@ -84,7 +84,7 @@ impl ShardHandle {
             .map(|replica| (replica, membership.get_node(&replica).cloned().unwrap_or_default()));
         let index = |log_id: Option<LogId>| log_id.map(|log_id| log_id.index);
         let halted = metrics.running_state.as_ref().err().map(ToString::to_string);
-        let is_led = halted.is_none() && self.is_led(&metrics);
+        let is_led = halted.is_none() && self.has_live_leader(&metrics);
         let dormant = self.is_dormant();
         let applied = index(metrics.last_applied).unwrap_or(0);
         // From its present leader: what it heard before may be of long ago.
@@ -113,7 +113,7 @@ impl ShardHandle {
             cluster_committed_index: index(metrics.cluster_committed),
             applied_index: index(metrics.last_applied),
             lacks,
-            is_whole: dormant || self.has_what_it_owed(committed.filter(|_| is_led), applied),
+            is_whole: dormant || self.has_caught_up(committed.filter(|_| is_led), applied),
             snapshot_index: index(metrics.snapshot),
             purged_index: index(metrics.purged),
             voters: membership.voter_ids().collect(),
@@ -132,12 +132,17 @@ impl ShardHandle {
     }
 
     /// Remembers the first commit index that is heard, and tells whether it is applied.
-    fn has_what_it_owed(&self, committed: Option<u64>, applied: u64) -> bool {
-        let owed = &self.inner.owed;
+    fn has_caught_up(&self, committed: Option<u64>, applied: u64) -> bool {
+        let catch_up_index = &self.inner.catch_up_index;
         if let Some(committed) = committed {
-            let _ = owed.compare_exchange(NOTHING_HEARD, committed, Ordering::Relaxed, Ordering::Relaxed);
+            let _ = catch_up_index.compare_exchange(
+                CATCH_UP_INDEX_UNKNOWN,
+                committed,
+                Ordering::Relaxed,
+                Ordering::Relaxed,
+            );
         }
-        applied >= owed.load(Ordering::Relaxed)
+        applied >= catch_up_index.load(Ordering::Relaxed)
     }
 }
 

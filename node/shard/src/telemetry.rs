@@ -33,7 +33,7 @@ pub(crate) fn proposal_failed(reason: &'static str) {
     metrics::counter!("waggle_raft_proposals_failed_total", "reason" => reason).increment(1);
 }
 
-pub(crate) fn fell_asleep() {
+pub(crate) fn became_dormant() {
     metrics::counter!("waggle_raft_dormant_sleeps_total").increment(1);
 }
 

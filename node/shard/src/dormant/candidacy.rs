@@ -6,25 +6,27 @@ use crate::types::ReplicaId;
 
 /// What becomes of a candidate's request at this replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Candidacy {
+pub(crate) enum VoteRequestAction {
     /// Consensus decides.
-    Judge,
+    PassToRaft,
     /// It is refused: the leader's node lives.
     Refuse,
     /// It is refused, and the leader that slept here says that it is there.
-    RefuseAndSpeak,
+    RefuseAndWake,
 }
 
 impl ShardHandle {
     /// Whether a request for votes is refused without asking consensus, whose lease ran out while the replica slept.
-    pub(crate) fn judge(&self, candidate: ReplicaId, is_transfer: bool) -> Candidacy {
-        match &self.rest().lock().mode {
-            Mode::Awake => Candidacy::Judge,
-            _ if is_transfer => Candidacy::Judge,
-            Mode::Leading { .. } => Candidacy::RefuseAndSpeak,
+    pub(crate) fn screen_vote_request(&self, candidate: ReplicaId, is_transfer: bool) -> VoteRequestAction {
+        match &self.dormancy().lock().mode {
+            Mode::Awake => VoteRequestAction::PassToRaft,
+            _ if is_transfer => VoteRequestAction::PassToRaft,
+            Mode::Leading { .. } => VoteRequestAction::RefuseAndWake,
             // The leader itself asks for votes: it has started anew and leads no longer.
-            Mode::Following { leader, node, .. } if *leader != candidate && node.lives() => Candidacy::Refuse,
-            Mode::Following { .. } => Candidacy::Judge,
+            Mode::Following { leader, node, .. } if *leader != candidate && node.is_alive() => {
+                VoteRequestAction::Refuse
+            }
+            Mode::Following { .. } => VoteRequestAction::PassToRaft,
         }
     }
 }

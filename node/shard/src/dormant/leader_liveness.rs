@@ -16,41 +16,47 @@ use crate::ports::Target;
 use crate::types::{ReplicaId, Types};
 
 /// Lists without an answer after which a follower of a sleeping leader counts as away.
-const UNANSWERED_MAX: u32 = 2;
+const MISSED_RESPONSES_MAX: u32 = 2;
 /// So many leases without a word of the leader, and there is none, whatever consensus remembers.
-const SILENT_LEASES: u32 = 3;
+const LEADER_TIMEOUT_LEASES: u32 = 3;
 
 impl Mode {
     /// Whether a replica that sleeps has a leader: a majority answers it, or its node is alive. None: it is awake.
-    pub(super) fn is_led(&self) -> Option<bool> {
+    pub(super) fn has_live_leader(&self) -> Option<bool> {
         match self {
             Self::Awake => None,
             Self::Leading {
-                followers, unanswered, ..
+                followers,
+                missed_responses,
+                ..
             } => {
-                let away = unanswered.values().filter(|count| **count >= UNANSWERED_MAX).count();
+                let unresponsive = missed_responses
+                    .values()
+                    .filter(|count| **count >= MISSED_RESPONSES_MAX)
+                    .count();
                 let members = followers.len() + 1;
-                Some(2 * (members - away) > members)
+                Some(2 * (members - unresponsive) > members)
             }
-            Self::Following { node, .. } => Some(node.lives()),
+            Self::Following { node, .. } => Some(node.is_alive()),
         }
     }
 
     /// Whether a leader was heard in this sleep: by a majority if the replica leads. One that fell asleep a moment ago, and whose
     /// followers did not answer, has learned nothing.
-    pub(super) fn heard_leader(&self) -> bool {
+    pub(super) fn is_leader_confirmed(&self) -> bool {
         match self {
             Self::Awake => false,
             Self::Leading {
                 followers,
-                asked,
-                unanswered,
+                pending,
+                missed_responses,
                 ..
             } => {
-                let heard = |target: &&Target| !asked.contains(&target.to) && !unanswered.contains_key(&target.to);
-                2 * (followers.iter().filter(heard).count() + 1) > followers.len() + 1
+                let has_confirmed =
+                    |target: &&Target| !pending.contains(&target.to) && !missed_responses.contains_key(&target.to);
+                2 * (followers.iter().filter(has_confirmed).count() + 1) > followers.len() + 1
             }
-            Self::Following { node, .. } => node.lives(),
+            Self::Following { node, .. } => node.is_alive(),
         }
     }
 }
@@ -58,51 +64,54 @@ impl Mode {
 impl ShardHandle {
     /// The followers that confirm this replica's dormancy as leader. They get no heartbeats meanwhile.
     pub fn dormant_followers(&self) -> Vec<ReplicaId> {
-        let state = self.rest().lock();
+        let state = self.dormancy().lock();
         let Mode::Leading {
             followers,
-            asked,
-            unanswered,
+            pending,
+            missed_responses,
             ..
         } = &state.mode
         else {
             return Vec::new();
         };
         let responds = |replica: &ReplicaId| {
-            !asked.contains(replica) && unanswered.get(replica).is_none_or(|count| *count < UNANSWERED_MAX)
+            !pending.contains(replica)
+                && missed_responses
+                    .get(replica)
+                    .is_none_or(|count| *count < MISSED_RESPONSES_MAX)
         };
         followers.iter().map(|target| target.to).filter(responds).collect()
     }
 
     /// Whether somebody leads and was heard lately.
-    pub(crate) fn is_led(&self, metrics: &RaftMetrics<Types>) -> bool {
-        let state = self.rest().lock();
+    pub(crate) fn has_live_leader(&self, metrics: &RaftMetrics<Types>) -> bool {
+        let state = self.dormancy().lock();
         state
             .mode
-            .is_led()
-            .unwrap_or_else(|| self.is_led_awake(&state, metrics))
+            .has_live_leader()
+            .unwrap_or_else(|| self.has_live_leader_awake(&state, metrics))
     }
 
-    pub(super) fn is_led_awake(&self, state: &State, metrics: &RaftMetrics<Types>) -> bool {
-        let longest = SILENT_LEASES * Duration::from_millis(self.raft().config().election_timeout_max);
-        let lately = |at: Option<Instant>| at.is_some_and(|at| at.elapsed() < longest);
+    pub(super) fn has_live_leader_awake(&self, state: &State, metrics: &RaftMetrics<Types>) -> bool {
+        let timeout = LEADER_TIMEOUT_LEASES * Duration::from_millis(self.raft().config().election_timeout_max);
+        let is_recent = |at: Option<Instant>| at.is_some_and(|at| at.elapsed() < timeout);
         if metrics.state != ServerState::Leader {
-            return metrics.current_leader.is_some() && lately(state.led_at);
+            return metrics.current_leader.is_some() && is_recent(state.leader_seen_at);
         }
-        let is_alone = metrics.membership_config.membership().voter_ids().count() == 1;
+        let is_only_voter = metrics.membership_config.membership().voter_ids().count() == 1;
         let acknowledged = metrics
             .last_quorum_acked
-            .is_some_and(|at| at.into_inner().elapsed() < longest);
-        is_alone || acknowledged || lately(state.led_at)
+            .is_some_and(|at| at.into_inner().elapsed() < timeout);
+        is_only_voter || acknowledged || is_recent(state.leader_seen_at)
     }
 
     /// Looks whether a majority answers a leader, for all that it tells its followers from here on: they hear it, and cannot know
     /// that the others have another leader by now. Suspends or resumes its appends accordingly.
-    pub(crate) fn note_majority(&self, lease_passes: u32) {
+    pub(crate) fn check_quorum(&self, lease_passes: u32) {
         // The lock first, as everywhere here: who holds the metrics keeps consensus from writing them, and then nobody else reads.
-        let mut state = self.rest().lock();
-        let (alone, observation) = match &state.mode {
-            Mode::Leading { .. } if !state.mode.heard_leader() => (false, Observation::Unconfirmed),
+        let mut state = self.dormancy().lock();
+        let (quorum_lost, observation) = match &state.mode {
+            Mode::Leading { .. } if !state.mode.is_leader_confirmed() => (false, Observation::Unconfirmed),
             Mode::Leading { .. } | Mode::Following { .. } => (false, Observation::Healthy),
             Mode::Awake => {
                 let metrics = self.raft().metrics();
@@ -111,24 +120,27 @@ impl ShardHandle {
                     && metrics.membership_config.membership().voter_ids().count() > 1
                 {
                     let progress = (metrics.vote, metrics.last_quorum_acked.map(|at| at.into_inner()));
-                    (!self.is_led_awake(&state, &metrics), Observation::Leading(progress))
+                    (
+                        !self.has_live_leader_awake(&state, &metrics),
+                        Observation::Leading(progress),
+                    )
                 } else {
                     (false, Observation::Healthy)
                 }
             }
         };
         state.quorum.observe(observation, lease_passes);
-        let (signals, suspended) = (&self.rest().signals, state.quorum.is_suspended());
-        signals.alone.store(alone, Ordering::Relaxed);
+        let (signals, suspended) = (&self.dormancy().signals, state.quorum.is_suspended());
+        signals.quorum_lost.store(quorum_lost, Ordering::Relaxed);
         if signals.suspended.swap(suspended, Ordering::Relaxed) != suspended {
             tracing::debug!(shard = %self.shard(), suspended, "the quorum check suspended or resumed appends");
         }
     }
 
     /// The leader was heard: it is there, and whoever slept under it wakes.
-    pub(crate) fn hears_leader(&self) {
-        let mut state = self.rest().lock();
-        state.led_at = Some(Instant::now());
+    pub(crate) fn record_leader_contact(&self) {
+        let mut state = self.dormancy().lock();
+        state.leader_seen_at = Some(Instant::now());
         self.wake_locked(&mut state, Wake::Message);
     }
 }

@@ -52,8 +52,8 @@ impl Transport for Disk {
 #[tokio::test]
 async fn only_a_conflict_with_what_was_acknowledged_to_this_leader_is_a_reversion() {
     let (disk, signals) = (Arc::new(Disk(4.into())), Arc::new(LeaderSignals::default()));
-    let wire: Arc<dyn Transport> = Arc::clone(&disk) as _;
-    let connection = Network::new(ShardId(1), 1, &wire, Arc::clone(&signals), Duration::from_secs(1))
+    let transport: Arc<dyn Transport> = Arc::clone(&disk) as _;
+    let connection = Network::new(ShardId(1), 1, &transport, Arc::clone(&signals), Duration::from_secs(1))
         .new_client(2, &Member::default())
         .await;
     let send = |request: AppendEntriesRequest<Types>| connection.append(&request);
