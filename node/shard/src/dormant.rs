@@ -1,10 +1,10 @@
-//! Sleep of one replica. A shard that nobody uses needs no ticks: its leader and its followers stop them together, and
-//! whether the leader's node is alive is watched for all shards of a pair of nodes at once (`node_heartbeat.rs`).
+//! Dormancy (quiescence) of one replica. The leader and the followers of an idle shard stop their heartbeat and election timers.
+//! Followers then rely on node heartbeats, which cover all shards of a pair of nodes at once (`node_heartbeat.rs`).
 //!
-//! Sleeping takes timers away and nothing else: votes, appends and reads go by consensus' own rules. Two things follow
-//! from timers that stand still. A leader's lease has run out when it wakes, so before its first proposal it hears a
-//! quorum. And a follower's lease of its leader has run out too, so while the leader's node is known to be alive it
-//! refuses candidates itself, as it would if heartbeats came. To refuse a vote is always safe.
+//! Dormancy only stops timers: Raft's own rules still apply to every vote, append and read. Leases expire while the timers are
+//! stopped, which has two consequences. A leader that wakes must reach a quorum before its first proposal. A dormant follower
+//! refuses vote requests itself while the leader's node is alive, as its lease would make it do if heartbeats were arriving.
+//! Refusing a vote is always safe.
 
 mod candidacy;
 mod leader_liveness;
@@ -29,7 +29,7 @@ use crate::types::{LogId, ReplicaId, Types, Vote};
 
 pub(crate) use candidacy::VoteRequestAction;
 
-/// What leader and follower agree on before they sleep: the office, and that nothing lies behind this entry.
+/// What a leader and its follower must agree on to become dormant: the leader's vote, and the last entry of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct DormancyPoint {
     pub(crate) vote: Vote,
@@ -39,19 +39,19 @@ pub(crate) struct DormancyPoint {
 /// Why a replica woke: the `reason` of `waggle_raft_dormant_wakes_total`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Wake {
-    /// A proposal, a read or a change of its members.
+    /// A proposal, a read, a membership change or a leadership transfer.
     Use,
-    /// A message of another replica.
+    /// A message from another replica.
     Message,
-    /// A follower did not agree, or did not answer when it was first asked, or a majority answers no longer.
+    /// A follower refused to become dormant, or missed a response before it had agreed, or a majority no longer responds.
     Refused,
-    /// The leader is no longer what it was when it fell asleep.
+    /// The leader's role, vote or log changed after it became dormant, or it is shutting down.
     Changed,
-    /// Nothing was heard of the leader's node.
+    /// Heartbeats from the leader's node timed out.
     LeaderLost,
-    /// The leader's node has started anew.
+    /// The leader's node has restarted.
     LeaderRestarted,
-    /// The leader's node lives and does not vouch for the leader.
+    /// The leader's node is alive, but its heartbeats no longer list the leader.
     NotListed,
 }
 
@@ -69,7 +69,7 @@ impl Wake {
     }
 }
 
-/// A replica's sleep.
+/// The dormancy state of one replica.
 pub(crate) struct Dormancy {
     state: Mutex<State>,
     pub(crate) signals: Arc<LeaderSignals>,
@@ -77,15 +77,16 @@ pub(crate) struct Dormancy {
 
 struct State {
     mode: Mode,
-    /// What the replica was when it was last looked at, and since when it has been that and unused.
+    /// The leader's position at the last idle check, and the time since which it has been unchanged and unused.
     last_point: Option<DormancyPoint>,
     idle_since: Instant,
-    /// Appends that consensus has and has not answered: their leader does not sleep.
+    /// Appends that Raft has not responded to yet. They show that the leader is awake, so they prevent dormancy.
     appends_in_flight: usize,
-    /// Counts sleeps as leader; set while no quorum was heard since the last one.
+    /// Incremented each time this replica becomes dormant as leader. `unconfirmed_epoch` holds the value until a quorum responds
+    /// to a read that began after waking.
     epoch: u64,
     unconfirmed_epoch: Option<u64>,
-    /// When the leader was last heard, or known to be there when a sleep ended.
+    /// When the leader last made contact, or when this replica woke while its leader was confirmed to be alive.
     leader_seen_at: Option<Instant>,
     quorum: CheckQuorum,
 }
@@ -95,16 +96,17 @@ enum Mode {
     Leading {
         point: DormancyPoint,
         followers: Vec<Target>,
-        /// Those that have not agreed yet.
+        /// Followers that have not yet agreed to become dormant.
         pending: BTreeSet<ReplicaId>,
-        /// Lists in a row that the node of a follower has left without an answer.
+        /// For each follower, how many consecutive leader lists its node has not responded to.
         missed_responses: BTreeMap<ReplicaId, u32>,
     },
     Following {
         point: DormancyPoint,
         leader: ReplicaId,
         node: Arc<PeerLiveness>,
-        /// The last round in which the leader was vouched for, and passes since then in which it should have been.
+        /// The last round whose list named the leader. `missed_passes` counts the watchdog passes since then that found a newer
+        /// list without it, or found its node restarted.
         round: u64,
         missed_passes: u32,
     },
@@ -129,12 +131,12 @@ impl Dormancy {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        // Each change is one assignment: a poisoned lock still guards a whole state.
+        // Each change is a single assignment, so the state is consistent even if the lock is poisoned.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// An append that consensus is about to get. Until it is dropped the replica agrees to no sleep.
+/// Keeps the replica from becoming dormant while Raft processes an append.
 pub(crate) struct AppendGuard<'a>(&'a Dormancy);
 
 impl Drop for AppendGuard<'_> {
@@ -144,13 +146,13 @@ impl Drop for AppendGuard<'_> {
 }
 
 impl ShardHandle {
-    /// Whether the replica sleeps.
+    /// Whether the replica is dormant.
     pub fn is_dormant(&self) -> bool {
         !matches!(self.dormancy().lock().mode, Mode::Awake)
     }
 
-    /// Wakes a leader that sleeps, and waits until a quorum has answered it. Nothing to do is a success; a follower is
-    /// woken by its leader only.
+    /// Wakes a dormant leader and waits until a quorum has responded to it. Succeeds at once if there is nothing to confirm. It
+    /// does not wake a follower: the leader's next message does that.
     pub async fn wake(&self, within: Duration) -> Result<(), Unavailable> {
         match self.record_use() {
             None => Ok(()),
@@ -158,8 +160,9 @@ impl ShardHandle {
         }
     }
 
-    /// Notes a use and wakes a leader. Gives the sleep since which no quorum was heard, if there is one: before a
-    /// proposal it must be, because the lease ran out meanwhile and openraft refuses proposals without one.
+    /// Resets the idle timer and wakes a dormant leader. Returns the dormancy epoch if no quorum has responded since it began.
+    /// The caller must then reach a quorum before proposing, because the lease has expired and openraft refuses proposals without
+    /// one.
     pub(crate) fn record_use(&self) -> Option<u64> {
         let mut state = self.dormancy().lock();
         state.idle_since = Instant::now();
@@ -169,7 +172,7 @@ impl ShardHandle {
         state.unconfirmed_epoch
     }
 
-    /// A quorum was heard after `sleep`.
+    /// Records that a quorum responded after the dormancy `epoch`. This does not confirm a later epoch.
     pub(crate) fn confirm_quorum(&self, epoch: u64) {
         let mut state = self.dormancy().lock();
         state.idle_since = Instant::now();
@@ -183,8 +186,8 @@ impl ShardHandle {
         AppendGuard(self.dormancy())
     }
 
-    /// After consensus has taken a message that resets its timers, never before: a follower that ticks with a lease that
-    /// ran out asks for votes at once.
+    /// Wakes the replica. When a message is the cause, call this only after Raft has processed it and reset its timers: a
+    /// follower whose timer resumes with an expired lease campaigns immediately.
     pub(crate) fn wake_for(&self, why: Wake) {
         self.wake_locked(&mut self.dormancy().lock(), why);
     }
@@ -210,12 +213,11 @@ impl ShardHandle {
         timers.elect(are_running);
     }
 
-    /// Whether it sleeps as a leader.
     pub(crate) fn is_dormant_leader(&self) -> bool {
         matches!(self.dormancy().lock().mode, Mode::Leading { .. })
     }
 
-    /// The node of this replica, by its own membership.
+    /// The node that hosts this replica, according to the replica's own membership.
     pub(crate) fn own_node(&self) -> Option<NodeId> {
         let metrics = self.raft().metrics();
         let metrics = metrics.borrow_watched();
@@ -223,15 +225,16 @@ impl ShardHandle {
         Some(member.node())
     }
 
-    /// Wakes a leader and lets its followers know at once.
+    /// Wakes a leader and sends a Raft heartbeat immediately, which wakes its followers.
     pub(crate) async fn wake_and_send_heartbeat(&self, why: Wake) {
         self.wake_for(why);
-        // Only a replica that has stopped does not take it, and then nobody is to hear of it.
+        // This fails only if the replica has stopped, and then it must send no heartbeat anyway.
         let _ = self.raft().trigger().heartbeat().await;
     }
 
-    /// Lets a leader sleep that was not used for so long and whose followers have everything. They are asked in the next
-    /// round; until all have agreed, one that does not wakes it again.
+    /// Makes a leader dormant if it has been idle for `idle_timeout` and all its followers have caught up. The next leader list
+    /// asks the followers to become dormant too. A follower that refuses, or that misses a response before it has agreed, wakes
+    /// the leader.
     pub(crate) fn try_become_dormant(&self, idle_timeout: Duration) -> bool {
         let mut state = self.dormancy().lock();
         if !matches!(state.mode, Mode::Awake) || self.is_closing() {
@@ -240,7 +243,7 @@ impl ShardHandle {
         let (point, followers) = {
             let metrics = self.raft().metrics();
             let metrics = metrics.borrow_watched();
-            // Without a majority it goes on asking for one.
+            // A leader without a quorum stays awake and keeps trying to reach one.
             let is_eligible = is_leader_fully_replicated(&metrics)
                 && self.has_live_leader_awake(&state, &metrics)
                 && !state.quorum.is_overdue();
@@ -278,8 +281,8 @@ impl ShardHandle {
         telemetry::became_dormant();
     }
 
-    /// The followers that a sleeping leader vouches to, with what it vouches for. None: it does not sleep as a leader, or
-    /// is no longer what it was, and then it wakes.
+    /// Returns the position and the followers of a dormant leader, for the node heartbeat. Returns `None` for any other replica.
+    /// If the leader's role or position has changed, or it is shutting down, wakes it and returns `None`.
     pub(crate) fn check_dormant_leader(&self) -> Option<(DormancyPoint, Vec<Target>)> {
         let mut state = self.dormancy().lock();
         let Mode::Leading { point, followers, .. } = &state.mode else {
@@ -298,7 +301,7 @@ impl ShardHandle {
         Some((agreed, followers))
     }
 
-    /// A follower sleeps as well.
+    /// Records that a follower has become dormant, or still is.
     pub(crate) fn record_agreement(&self, follower: ReplicaId) {
         if let Mode::Leading {
             pending,
@@ -311,22 +314,23 @@ impl ShardHandle {
         }
     }
 
-    /// The node of a follower did not answer a list.
+    /// Records that a follower's node did not respond to a leader list.
     pub(crate) fn record_missed_response(&self, follower: ReplicaId) {
         if let Mode::Leading { missed_responses, .. } = &mut self.dormancy().lock().mode {
             *missed_responses.entry(follower).or_default() += 1;
         }
     }
 
-    /// Whether this leader sleeps on although a follower did not answer: if that one has agreed before, and the others are a
-    /// majority without it. When it comes back it is asked again.
+    /// Whether this leader may stay dormant although `follower` did not respond. It may if that follower had already agreed and a
+    /// majority still responds. Later lists ask the follower again, so it rejoins when its node returns.
     pub(crate) fn may_stay_dormant_without(&self, follower: ReplicaId) -> bool {
         let state = self.dormancy().lock();
         let has_agreed = matches!(&state.mode, Mode::Leading { pending, .. } if !pending.contains(&follower));
         has_agreed && state.mode.has_live_leader() == Some(true)
     }
 
-    /// A leader says that it sleeps. Agrees, and sleeps too, if this replica stands where the leader says.
+    /// Handles an entry of a leader list. If this replica follows `leader` and is exactly at the position `at`, it becomes or
+    /// stays dormant. Returns whether it agreed.
     pub(crate) fn try_follow_dormant_leader(
         &self,
         leader: ReplicaId,
@@ -375,8 +379,8 @@ impl ShardHandle {
         true
     }
 
-    /// Whether a follower that sleeps is to wake, because nobody says any more that its leader is there. `patience` is what
-    /// this replica waits besides the lease, so that not all shards of a lost node wake at once.
+    /// Returns why a dormant follower must wake, if node heartbeats no longer confirm its leader. Call it once per watchdog pass.
+    /// `grace_passes` is this replica's additional delay, which keeps the shards of a failed node from all waking at once.
     pub(crate) fn check_leader_timeout(&self, lease_passes: u32, grace_passes: u32) -> Option<Wake> {
         let mut state = self.dormancy().lock();
         let Mode::Following {
@@ -417,7 +421,7 @@ impl ShardHandle {
     }
 }
 
-/// Where a replica stands that has nothing left to do: all of its log is applied. None for any other.
+/// The position of a running replica whose vote is committed and whose entire log is committed and applied. `None` otherwise.
 fn dormancy_point(metrics: &RaftMetrics<Types>) -> Option<DormancyPoint> {
     let last = metrics.last_applied?;
     let is_idle = metrics.running_state.is_ok()
@@ -430,7 +434,7 @@ fn dormancy_point(metrics: &RaftMetrics<Types>) -> Option<DormancyPoint> {
     })
 }
 
-/// Only voters, and no change of them under way.
+/// Whether all members are voters and no membership change is in progress.
 fn has_stable_membership(metrics: &RaftMetrics<Types>) -> bool {
     let membership = metrics.membership_config.membership();
     metrics.membership_config == metrics.committed_membership_config
@@ -438,7 +442,7 @@ fn has_stable_membership(metrics: &RaftMetrics<Types>) -> bool {
         && membership.non_write_voter_ids().next().is_none()
 }
 
-/// Leads, and everybody has everything.
+/// Whether the replica is the leader and a voter of a stable membership, and every member has matched its last applied entry.
 fn is_leader_fully_replicated(metrics: &RaftMetrics<Types>) -> bool {
     let all_matched = metrics
         .replication

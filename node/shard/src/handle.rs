@@ -1,4 +1,6 @@
-//! How the rest of the node uses a shard.
+//! The interface through which the rest of the node uses a replica: proposals, linearizable reads (ReadIndex) and incoming Raft messages.
+//!
+//! A proposal succeeds only after it is committed and applied. A failed proposal's error states whether it may still take effect.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -29,30 +31,30 @@ use crate::state_files::SnapshotData;
 use crate::telemetry;
 use crate::types::{Command, LogId, ReplicaId, SnapshotMeta, Types};
 
-/// For [`Inner::catch_up_index`].
+/// The value of [`Inner::catch_up_index`] until a leader has reported a commit index.
 pub(crate) const CATCH_UP_INDEX_UNKNOWN: u64 = u64::MAX;
 
 const DIVERGED: &str = "the leader lacks entries that are committed here";
 
 pub(crate) type Consensus = Raft<Types, Machine>;
 
-/// What became of a proposal.
+/// The result of a committed proposal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proposed {
-    /// Its place in the log: a lower bound for reads of the same session.
+    /// Its log index, which is a lower bound for later reads in the same session.
     pub log_index: u64,
-    /// The deterministic answer, a rejection included.
+    /// The deterministic result of the command, which may be a rejection.
     pub outcome: Outcome,
 }
 
-/// From here on a read sees every write that was acknowledged before the read began (I-11).
+/// A log position at which a read sees every write acknowledged before the read began (I-11 in docs/develop/invariants.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReadPoint {
-    /// The tables have applied at least this.
+    /// The tables have applied at least the entry at this index.
     pub applied_index: u64,
 }
 
-/// The way to one replica. Cheap to clone.
+/// A handle to one local replica. Cheap to clone.
 #[derive(Clone)]
 pub struct ShardHandle {
     pub(crate) inner: Arc<Inner>,
@@ -69,13 +71,13 @@ pub(crate) struct Inner {
     pub(crate) apply_backlog: ApplyBacklog,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) closing: AtomicBool,
-    /// A leader has lacked entries that are committed here, so this may be their only copy.
+    /// Set once a leader was missing entries that are committed here. This replica may have their only copy.
     pub(crate) has_diverged: AtomicBool,
     pub(crate) snapshot_need: Arc<SnapshotNeed>,
     pub(crate) dormancy: Dormancy,
-    /// The last entry that an answer of this replica may rest on.
+    /// The highest log index that a proposal or a linearizable read on this replica has returned.
     pub(crate) answered: AtomicU64,
-    /// What was committed when a leader was first heard after the start; [`CATCH_UP_INDEX_UNKNOWN`] before.
+    /// The commit index at the first contact with a leader since the start, or [`CATCH_UP_INDEX_UNKNOWN`] until then.
     pub(crate) catch_up_index: AtomicU64,
 }
 
@@ -94,12 +96,12 @@ impl ShardHandle {
         self.inner.replica
     }
 
-    /// Whether this replica leads, as far as it knows.
+    /// Whether this replica is the leader, as far as it knows.
     pub fn leads(&self) -> bool {
         self.inner.raft.is_leader()
     }
 
-    /// Replicates and applies a command. Dropping the call, like its deadline, leaves the outcome unknown.
+    /// Replicates and applies a command. If the call times out or is dropped, the command may still be applied.
     pub async fn propose(&self, proposal: Proposal, timeout: Duration) -> Result<Proposed, ProposeError> {
         let started = telemetry::now();
         let result = self.propose_unmeasured(proposal, timeout).await;
@@ -118,7 +120,7 @@ impl ShardHandle {
         let deadline = tokio::time::Instant::now() + timeout;
         self.wake(timeout).await?;
         let entry = proposal.stamped(inner.stamps.next(inner.clock.now()));
-        // A committed entry that does not decode would halt every replica, so it is tried before.
+        // A committed entry that cannot be decoded would halt every replica, so check it before proposing.
         let bytes = waggle_proto::log::check_entry(&entry)
             .map(Bytes::from)
             .map_err(|malformed| Unavailable::CommandUnreadable {
@@ -147,8 +149,8 @@ impl ShardHandle {
         }
     }
 
-    /// Waits until the tables hold every write acknowledged before the call, proven by a quorum; openraft lets reads
-    /// share a round. Reading the tables afterwards is the caller's.
+    /// Confirms leadership with a quorum (ReadIndex), and waits until the tables contain every write acknowledged before the
+    /// call. The caller then reads the tables. openraft lets concurrent reads share a quorum round.
     pub async fn linearizable_read(&self, timeout: Duration) -> Result<ReadPoint, Unavailable> {
         let epoch = self.record_use();
         match within(timeout, self.inner.raft.ensure_linearizable(ReadPolicy::ReadIndex)).await {
@@ -166,7 +168,7 @@ impl ShardHandle {
         }
     }
 
-    /// Whether the tables hold the entry at `index` within `timeout`.
+    /// Waits up to `timeout` for the entry at `index` to be applied, and returns whether it was.
     pub async fn wait_applied(&self, index: u64, timeout: Duration) -> bool {
         let wait = self.inner.raft.wait(Some(timeout));
         wait.applied_index_at_least(Some(index), "a follower read")
@@ -174,12 +176,13 @@ impl ShardHandle {
             .is_ok()
     }
 
-    /// The last entry that was written or proven for a call here: whatever it answers rests on nothing later.
+    /// The highest log index that a proposal or a linearizable read on this replica has returned. It is the applied index that
+    /// responses report.
     pub fn answered_index(&self) -> u64 {
         self.inner.answered.load(Ordering::Relaxed)
     }
 
-    /// Writes the applied state to a directory of the caller's, for backup and tests. Apply goes on meanwhile.
+    /// Writes a snapshot of the applied state to `directory`, for backups and tests. Entries continue to be applied meanwhile.
     pub async fn snapshot_to(&self, directory: &Path) -> Result<(SnapshotMeta, SnapshotFiles), Fault> {
         let (state, directory) = (Arc::clone(&self.inner.state), directory.to_owned());
         tokio::task::spawn_blocking(move || build_snapshot(&*state, Some(&directory)))
@@ -187,8 +190,8 @@ impl ShardHandle {
             .map_err(|error| Fault::new("shard_worker_gone", format!("write a snapshot: {error}")))?
     }
 
-    /// Answers a frame of another replica (all kinds but snapshots). Frames of one sender must be handed over in their
-    /// order, but need not wait for each other's answers.
+    /// Handles a frame from another replica, except for snapshots and node heartbeats. The caller must pass in one sender's
+    /// frames in order, but need not wait for a response before passing in the next frame.
     pub async fn answer(&self, frame: Frame) -> Result<Bytes, Malformed> {
         let raft = &self.inner.raft;
         Ok(match frame.kind {
@@ -204,7 +207,7 @@ impl ShardHandle {
                 }
                 let _guard = self.begin_append();
                 let response = raft.append_entries(request).await.map(AppendResponse::from);
-                // One that leads no longer wakes nobody.
+                // An append from a deposed leader does not wake this replica.
                 if matches!(&response, Ok(response) if !matches!(response, AppendResponse::HigherVote(_))) {
                     if frame.alone {
                         self.wake_for(Wake::Message);
@@ -229,7 +232,8 @@ impl ShardHandle {
         })
     }
 
-    /// Checks what openraft only asserts in debug builds. A leader can lack committed entries if a disk that elected it went back.
+    /// Returns why an append must be rejected. openraft asserts these conditions only in debug builds. A leader can be missing
+    /// committed entries if the disk of a voter that elected it was rolled back.
     fn rejection_reason(&self, request: &AppendEntriesRequest<Types>) -> Option<&'static str> {
         let committed = self.inner.raft.metrics().borrow_watched().local_committed;
         let ids = || {
@@ -271,8 +275,9 @@ impl ShardHandle {
             return reply(self.inner.raft.pre_vote(request).await);
         }
         if call.is_leader_transfer {
-            // openraft waives the lease only for a transfer by the leader that this voter follows, and the wire names no leader. So
-            // every transfer counts as that leader's. A stale one can cost an election, but no read, because none relies on the lease.
+            // openraft waives the lease only for a transfer by the leader that this voter follows, but the request names no
+            // leader. Every transfer is therefore attributed to that leader. A stale one can cause an election, but not a stale
+            // read, because reads do not rely on the lease.
             let followed = self.inner.raft.with_raft_state(|state| *state.vote_ref());
             request.leadership_transfer_from = followed.await.ok();
         }
@@ -283,7 +288,7 @@ impl ShardHandle {
         reply(response)
     }
 
-    /// Installs a snapshot that has arrived completely; its hashes are checked again.
+    /// Installs a snapshot that was received completely. Its hashes are verified again.
     pub async fn answer_snapshot(&self, frame: Frame, files: SnapshotFiles) -> Result<Bytes, Malformed> {
         let SnapshotHead { vote, meta } = SnapshotHead::from_bytes(&frame.body)?;
         if self.inner.has_diverged.load(Ordering::Relaxed) {
@@ -325,7 +330,7 @@ impl ShardHandle {
         self.inner.closing.load(Ordering::Relaxed)
     }
 
-    /// New proposals are refused from now on.
+    /// Makes the replica refuse new proposals.
     pub(crate) fn close(&self) {
         self.inner.closing.store(true, Ordering::Relaxed);
     }

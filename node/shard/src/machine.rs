@@ -1,9 +1,9 @@
-//! openraft's state machine over the [`StateStore`] port. Runs of entries are applied in one transaction on the apply
-//! thread of the shard; then derived indexes are told, then callers are answered. It decides nothing about commands: that is
-//! `waggle_domain::apply`.
+//! Implements openraft's state machine on the [`StateStore`] port. The shard's apply thread applies each batch of entries in one
+//! transaction, notifies the derived indexes, and only then responds to the callers. A checkpoint entry commits the transaction
+//! early. `waggle_domain::apply` defines what commands do.
 //!
-//! A fault (an unreadable command, a panic, a failed read or write) ends the replica: nothing of the run is kept,
-//! openraft stops, and the shard goes on without this copy.
+//! A fault (an undecodable command, a panic, a failed read or write) halts the replica: the open transaction is discarded,
+//! openraft stops, and the shard continues on its other replicas.
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -27,7 +27,7 @@ use crate::telemetry;
 use crate::types::{Answer, LogEntry, LogId, SnapshotMeta, StoredMembership, Types};
 use crate::worker::Worker;
 
-/// A run is applied in one transaction, whose writes are all in memory until it commits.
+/// Batches are bounded because a transaction keeps all its writes in memory until it commits.
 const BATCH_ENTRIES_MAX: usize = 1024;
 const BATCH_BYTES_MAX: usize = 4 << 20;
 const APPLY_THREADS_MAX: usize = 4;
@@ -37,7 +37,7 @@ type Snapshot = openraft::type_config::alias::SnapshotOf<Types, SnapshotData>;
 /// What the state machines of a node share.
 #[derive(Clone)]
 pub struct Services {
-    /// A shard always uses the same one.
+    /// The apply threads. A shard always uses the same one.
     appliers: Arc<[Worker]>,
     observer: Arc<dyn ApplyObserver>,
     /// At most one snapshot is written at a time.
@@ -45,9 +45,9 @@ pub struct Services {
 }
 
 impl Services {
-    /// Starts the apply threads. They end when the last state machine and the last clone of this are gone.
+    /// Starts the apply threads. They exit once every state machine and every clone of this value has been dropped.
     pub fn start(observer: Arc<dyn ApplyObserver>) -> Result<(Self, Vec<JoinHandle<()>>), StartError> {
-        // One large command, such as a part of an import, keeps the other shards of its thread waiting only.
+        // With several threads, a large command, such as part of an import, delays only the shards that share its thread.
         let count = std::thread::available_parallelism().map_or(1, usize::from);
         let started = (0..count.min(APPLY_THREADS_MAX)).map(|_| Worker::spawn("waggle-apply"));
         let (appliers, threads): (Vec<Worker>, Vec<JoinHandle<()>>) =
@@ -71,14 +71,14 @@ pub struct Machine {
     state: Arc<dyn StateStore>,
     services: Services,
     position: Position,
-    /// Up to here the log may be removed; openraft calls it the last snapshot.
+    /// The position up to which the log may be purged. openraft treats it as the last snapshot.
     released: SnapshotMeta,
     files: Arc<SnapshotSource>,
     need: Arc<SnapshotNeed>,
 }
 
 impl Machine {
-    /// Reads where the state stands. Blocking.
+    /// Opens the state machine at its stored position. This blocks on storage.
     pub fn open(shard: ShardId, state: Arc<dyn StateStore>, services: Services) -> Result<Self, Fault> {
         let position = state.position()?;
         #[cfg(feature = "planted-bugs")]
@@ -105,7 +105,7 @@ impl Machine {
         Arc::clone(&self.need)
     }
 
-    /// Counts what a former process left in the log.
+    /// Counts the applied entries that an earlier process left in the log, so that they count towards the next release.
     pub(crate) async fn count_inherited_entries<L: RaftLogStorage<Types>>(&self, log: &mut L) -> Result<(), io::Error> {
         let purged = log
             .get_log_state()
@@ -117,7 +117,7 @@ impl Machine {
         Ok(())
     }
 
-    /// Where the state stands.
+    /// The last applied entry, and the membership at that entry.
     pub const fn position(&self) -> &Position {
         &self.position
     }
@@ -173,7 +173,7 @@ impl RaftStateMachine<Types> for Machine {
         let started = telemetry::now();
         let files = match snapshot {
             SnapshotData::Files(files) => files,
-            // Only openraft's own tests hand over what never travelled.
+            // Only openraft's test suite installs a snapshot that was not sent over the network.
             SnapshotData::Unwritten(files) => files
                 .get_or_write(meta)
                 .await?
@@ -191,7 +191,7 @@ impl RaftStateMachine<Types> for Machine {
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, io::Error> {
-        // The position that openraft knows, and never a later one: files that are there may be older than the tables.
+        // Report the release position and never a later one, because existing snapshot files may be older than the tables.
         Ok(self.released.last_log_id.is_some().then(|| Snapshot {
             meta: self.released.clone(),
             snapshot: self.files.unwritten(),
@@ -214,7 +214,8 @@ fn index_of(meta: &SnapshotMeta) -> u64 {
     meta.last_log_id.map_or(0, |last| last.index)
 }
 
-/// What openraft takes for a snapshot that is being built: it lets the log go up to a position.
+/// openraft's snapshot builder. It writes no snapshot files: it makes the applied state durable, so that the log can be purged up
+/// to a position.
 pub struct Release {
     state: Arc<dyn StateStore>,
     need: Arc<SnapshotNeed>,
@@ -258,7 +259,7 @@ async fn blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T, Fault> + S
         .map_err(io::Error::from)
 }
 
-/// Entries to be applied together, and the bytes of their payloads.
+/// Returns the next batch of entries to apply, and the total size of their payloads.
 async fn next_batch<S>(entries: &mut S) -> Result<(Vec<EntryResponder<Types>>, usize), io::Error>
 where
     S: Stream<Item = Result<EntryResponder<Types>, io::Error>> + Unpin + Send,
@@ -299,8 +300,8 @@ fn apply_batch(
                 is_checkpoint = decoded.principal.0 == CHECKPOINT_AUTHOR;
                 #[cfg(feature = "planted-bugs")]
                 let decoded = crate::planted::bent(decoded);
-                // A panic would come again on every replica and every start. Caught, it stops this replica at this
-                // entry with its files intact; the transaction is thrown away.
+                // A panic would recur on every replica and at every start. Catching it halts this replica at this entry with its
+                // files intact, and the transaction is discarded.
                 let applied = catch_unwind(AssertUnwindSafe(|| {
                     waggle_domain::apply::apply(&mut *transaction, &decoded)
                 }))
@@ -341,8 +342,9 @@ fn apply_batch(
     Ok(position)
 }
 
-/// I-05: applying an entry twice would be as wrong as never. That none is left out is the log's to prove: a read that
-/// meets a hole is a fault (openraft's own suite applies with gaps, so it cannot be demanded here).
+/// Rejects an entry that is not after the last applied one, so that none is applied twice (I-05 in docs/develop/invariants.md).
+/// Gaps are not checked here, because openraft's test suite applies entries with gaps. The log detects them instead: a read that
+/// finds a gap is a fault.
 fn check_order(position: &Position, entry: &LogEntry) -> Result<(), Fault> {
     match position.applied {
         Some(last) if entry.log_id <= last || entry.log_id.index <= last.index => Err(Fault::new(

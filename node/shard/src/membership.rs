@@ -1,6 +1,7 @@
-//! Who is in a shard and who leads it. Changes are made by the leader only, one at a time: each is finished or left in
-//! a state from which the next leader goes on with the same call. openraft uses joint consensus, unless every old quorum intersects
-//! every new one.
+//! Membership changes and leadership transfer (TimeoutNow).
+//!
+//! Only the leader changes the membership, one change at a time. A change either completes, or leaves a state from which the next
+//! leader can resume it with the same call. openraft uses joint consensus, unless every old quorum intersects every new one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,23 +16,22 @@ use crate::handle::ShardHandle;
 use crate::propose::{stopped, write_error};
 use crate::types::{Member, ReplicaId};
 
-/// How often a leader asks again for the transfer of its office. The first request can come before the other side has
-/// the last entry, and then nothing happens.
+/// How often the leader repeats a transfer request. A request has no effect if it arrives before the target has the last entry.
 const TRANSFER_RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
-/// What the leader knows of another member.
+/// The replication progress of another member, as the leader sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Follower {
     /// The last entry that it is known to have.
     pub matched: Option<u64>,
-    /// Since it last acknowledged anything; None if it never did.
+    /// The time since its last acknowledgement, or `None` if there was none.
     pub heard_ago: Option<Duration>,
 }
 
 impl ShardHandle {
-    /// Begins to send the log to a replica that does not vote. One that is a member already is a success.
+    /// Adds a learner, which receives the log but does not vote. Succeeds if the replica is already a member.
     pub async fn add_learner(&self, replica: ReplicaId, member: Member, within: Duration) -> Result<(), ProposeError> {
-        // `AddNodes` never replaces a member; `SetNodes` could split the shard.
+        // `AddNodes` never replaces an existing member, whereas `SetNodes` could cause a split brain.
         let change = ChangeMembers::AddNodes(BTreeMap::from([(replica, member)]));
         self.change(change, true, within).await
     }
@@ -41,7 +41,7 @@ impl ShardHandle {
         self.change(ChangeMembers::ReplaceAllVoters(voters), true, within).await
     }
 
-    /// Forgets learners.
+    /// Removes learners from the shard.
     pub async fn remove_learners(&self, replicas: BTreeSet<ReplicaId>, within: Duration) -> Result<(), ProposeError> {
         self.change(ChangeMembers::RemoveNodes(replicas), false, within).await
     }
@@ -70,7 +70,7 @@ impl ShardHandle {
         }
     }
 
-    /// How far each other member is; empty unless this replica leads.
+    /// The replication progress of every other member. Empty unless this replica is the leader.
     pub fn followers(&self) -> BTreeMap<ReplicaId, Follower> {
         let metrics = self.raft().metrics().borrow_watched().clone();
         let heard = metrics.heartbeat.unwrap_or_default();
@@ -101,12 +101,12 @@ impl ShardHandle {
         self.followers().into_keys().filter(is_reverted).collect()
     }
 
-    /// Hands the office to another voter and waits until it leads. Gives the new leader and how long nobody led, as seen
-    /// from here.
+    /// Transfers leadership to the voter `to`, and waits until another replica is the leader. Returns the elapsed time, which
+    /// bounds how long the shard was leaderless as seen from this replica.
     pub async fn transfer_leader(&self, to: ReplicaId, within: Duration) -> Result<Duration, Unavailable> {
         let started = Instant::now();
         let deadline = started + within;
-        // Its heir has to follow awake: one that sleeps would be as far from the office as from the last entry.
+        // The target must be awake to take over. Waking the leader also wakes its followers.
         self.wake(within).await?;
         let mut metrics = self.raft().metrics();
         if metrics.borrow_watched().state != ServerState::Leader {
@@ -115,7 +115,7 @@ impl ShardHandle {
             });
         }
         loop {
-            // Consensus that waits for its disk takes nothing once its queue is full.
+            // This needs a timeout: if Raft is blocked on its disk, its queue fills up and accepts no more requests.
             match timeout_at(deadline, self.raft().trigger().transfer_leader(to)).await {
                 Ok(triggered) => triggered.map_err(|fatal| stopped(&fatal))?,
                 Err(_) => return Err(Unavailable::NoQuorum),

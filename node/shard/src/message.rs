@@ -289,17 +289,17 @@ impl Message for SnapshotResponse<Types> {
     }
 }
 
-/// A node says that it is there, and now and then which of its leaders sleep.
+/// Shows that the sending node is alive, and periodically lists its dormant leaders.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct NodeHeartbeat {
     pub(crate) node: u64,
     /// Another one after each start of the node.
     pub(crate) incarnation: u64,
-    /// All leaders that sleep and have followers on the receiving node, if they are told.
+    /// All dormant leaders with a follower on the receiving node. `None` if this heartbeat carries no list.
     pub(crate) dormant_leaders: Option<Vec<DormantLeader>>,
 }
 
-/// A leader that sleeps, and where its follower has to stand to sleep as well.
+/// A dormant leader, and the position that its follower must be at to become dormant too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct DormantLeader {
     pub(crate) shard: ShardId,
@@ -359,7 +359,7 @@ fn read_dormant_leader(input: &mut Input<'_>) -> Result<DormantLeader, Malformed
     })
 }
 
-/// The shards whose followers do not sleep under their leader.
+/// The listed shards whose followers refused to become dormant.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct NodeHeartbeatResponse {
     pub(crate) refused: Vec<ShardId>,

@@ -1,5 +1,8 @@
-//! openraft's network over the [`Transport`] port. All calls are implemented: openraft's default for pre-vote grants without
-//! asking, and its default for streamed appends waits for each answer before it sends the next.
+//! Implements openraft's network traits on the [`Transport`] port, with pipelined appends. Appends to a follower enter the
+//! transport in the order in which openraft issues them.
+//!
+//! Two default methods of openraft must be overridden: its pre-vote grants the vote without asking the peer, and its append
+//! stream waits for each response before it sends the next request.
 
 mod reversion;
 
@@ -29,18 +32,19 @@ use crate::state_files::SnapshotData;
 use crate::types::{LogId, Member, ReplicaId, Types, Vote};
 use reversion::Acknowledgements;
 
-/// Appends in flight to one follower. Each holds up to 300 entries or the byte cap of a log read.
+/// The most appends in flight to one follower. Each contains up to 300 entries, within the byte limit of a log read.
 const APPENDS_IN_FLIGHT_MAX: usize = 8;
 
-/// How long a request without entries waits for one with some. A client that has its answer sends its next write by then, and
-/// a message to each follower is saved; followers apply what is committed so much later.
+/// How long a commit notice (an append without entries) waits to piggyback on an append with entries. A client that has received
+/// its response usually sends its next write within this time, which saves a message to each follower. The cost is that followers
+/// apply committed entries up to this much later.
 const COMMIT_NOTICE_DELAY_MAX: Duration = Duration::from_millis(1);
 
-/// How long a follower has to say that it is there before files are written for it.
+/// The timeout of the probe that a follower must respond to before snapshot files are written for it.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long a follower may take for entries. openraft's own limit, meant for heartbeats, is shorter than a
-/// slow sync: the follower has the entries then, and would be sent them again.
+/// The minimum timeout of an append. openraft's own timeout is meant for heartbeats and is shorter than a slow sync, so it would
+/// resend entries that the follower already has.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(1);
 
 type RpcError = RPCError<Types>;
@@ -56,7 +60,7 @@ pub(crate) struct LeaderSignals {
     pub(crate) acknowledgements: Acknowledgements,
 }
 
-/// Makes connections of one replica to the others of its shard.
+/// Creates the connections from one replica to the other replicas of its shard.
 pub(crate) struct Network {
     shard: ShardId,
     from: ReplicaId,
@@ -97,7 +101,7 @@ impl RaftNetworkFactory<Types> for Network {
             target,
             transport: Arc::clone(&self.transport),
             signals: Arc::clone(&self.signals),
-            // For commit notices, too: the follower responds to them only after it has synced the entries before.
+            // This also applies to commit notices: the follower responds to one only after it has synced the preceding entries.
             append_timeout: APPEND_TIMEOUT.max(self.heartbeat_timeout),
         }
     }
@@ -109,12 +113,12 @@ impl RaftNetworkFactory<Types> for Network {
     }
 }
 
-/// The way to one other replica.
+/// A connection to one other replica.
 pub(crate) struct Connection {
     target: Target,
     transport: Arc<dyn Transport>,
     signals: Arc<LeaderSignals>,
-    /// It replaces the timeout that openraft passes, which is only the heartbeat interval.
+    /// Replaces the timeout that openraft passes, which is only the heartbeat interval.
     append_timeout: Duration,
 }
 
@@ -137,7 +141,8 @@ impl Connection {
         async move { decode_response(&target, kind, response.await) }
     }
 
-    /// A follower whose log went back counts as unreachable, so that its responses confirm nothing.
+    /// Sends an append. A follower that has lost acknowledged entries is reported as unreachable, so that its responses do not
+    /// count towards a quorum.
     fn append(
         &self,
         request: &AppendEntriesRequest<Types>,
@@ -198,8 +203,7 @@ impl RaftNetworkV2<Types> for Connection {
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
         let connection = &*self;
-        // The frame enters the wire inside of `map`, in the order of the stream; only the answers are waited for
-        // together.
+        // Each frame enters the transport inside `map`, in stream order. Only the responses are awaited concurrently.
         let responses = coalesce_commit_notices(input)
             .map(move |rpc| {
                 let last = last_log_id(&rpc);
@@ -211,7 +215,7 @@ impl RaftNetworkV2<Types> for Connection {
                 if *ended {
                     return std::future::ready(None);
                 }
-                // After a conflict, a higher vote, a partial success or an error what follows was sent in vain.
+                // End the stream after a conflict, a higher vote, a partial success or an error: the later requests assumed a success.
                 *ended = !matches!(&result, Ok(Ok(matched)) if *matched == last);
                 std::future::ready(Some(result))
             });
@@ -235,7 +239,7 @@ impl RaftNetworkV2<Types> for Connection {
         option: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         let sending = async {
-            // Nobody writes files for a node that is away.
+            // Probe the follower first, so that no files are written for an unreachable node.
             let probe = AppendEntriesRequest::<Types> {
                 vote,
                 prev_log_id: None,
@@ -285,7 +289,7 @@ fn last_log_id(request: &AppendEntriesRequest<Types>) -> Option<LogId> {
     request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id)
 }
 
-/// Leaves out requests that tell a new commit index alone, if one with entries follows at once and tells it, too.
+/// Drops a request that only carries a new commit index if another request, which carries the index too, follows immediately.
 fn coalesce_commit_notices<S>(input: S) -> impl Stream<Item = AppendEntriesRequest<Types>> + Send
 where
     S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,

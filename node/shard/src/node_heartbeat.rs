@@ -1,10 +1,12 @@
-//! Liveness of pairs of nodes. A node whose leaders sleep says to each node of their followers that it is there, once a
-//! heartbeat interval for all shards together, and once a second for which leaders it stands: its sleeping followers
-//! trust that instead of heartbeats. Every replica counts passes of its own watch and not time, so that a process that
-//! was paused does not find everybody else dead when it goes on.
+//! Node heartbeats (coalesced heartbeats), and the watchdog that drives dormancy.
 //!
-//! The list makes all else simple. It is how a leader asks followers to sleep, how one that woke by mistake sleeps
-//! again, and what is missing when a leader has halted on a node that lives.
+//! A node with dormant leaders sends one heartbeat per interval to each node that hosts their followers, for all shards together.
+//! Every fifth heartbeat (once a second by default) carries the list of those leaders. Dormant followers rely on these messages
+//! instead of Raft heartbeats. Timeouts count passes of the local watchdog loop and not elapsed time, so a process that resumes
+//! after a pause does not consider all its peers dead.
+//!
+//! The list is always complete, so one mechanism serves three purposes. It asks followers to become dormant, it returns a
+//! follower that woke needlessly to dormancy, and by omission it reveals a leader that has halted on a live node.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, RandomState};
@@ -27,25 +29,25 @@ use crate::ports::{CallKind, Target, Transport, TransportError};
 use crate::settings::Settings;
 use crate::types::ReplicaId;
 
-/// Passes of the watch in one heartbeat interval.
+/// Watchdog passes per heartbeat interval.
 const PASSES_PER_HEARTBEAT: u32 = 2;
-/// Every so many vouches have the list with them.
+/// One in this many node heartbeats carries the list of dormant leaders.
 const LIST_EVERY: u64 = 5;
-/// Sleeping followers that wake in one pass because of a lost node, at most: each asks the others for votes.
+/// The most followers that time out and wake in one pass. It limits the burst of elections after a node fails.
 const WAKES_MAX: usize = 64;
-/// Leaders that sleep under one pair of nodes, at most: what one list can hold.
+/// The most leaders in one list. No further leader becomes dormant on a node that has this many dormant replicas.
 pub(crate) const DORMANT_LEADERS_MAX: usize = 8_192;
-/// Passes that all wait besides the lease, so that each follower refuses nobody whom the other has given up.
+/// The fewest passes that a follower waits in addition to the lease. By the time it campaigns, the leader's node has also timed
+/// out at the other followers, so they do not refuse its request.
 const GRACE_PASSES_MIN: u32 = 3;
 
-/// Another node, as its sleeping followers here see it, from one start of it to the next.
+/// The liveness of one incarnation of a peer node, shared by the local dormant followers whose leaders it hosts.
 #[derive(Debug)]
 pub(crate) struct PeerLiveness {
     incarnation: u64,
     lease_passes: u32,
-    /// Passes since it was last heard.
     passes_since_heartbeat: AtomicU32,
-    /// Lists that came.
+    /// The number of leader lists received.
     round: AtomicU64,
     restarted: AtomicBool,
 }
@@ -61,7 +63,7 @@ impl PeerLiveness {
         }
     }
 
-    /// It was heard within the lease, and is the process that vouched.
+    /// Whether this incarnation has sent a heartbeat within the lease and has not been replaced by a restart.
     pub(crate) fn is_alive(&self) -> bool {
         !self.has_restarted() && self.passes_since_heartbeat() < self.lease_passes
     }
@@ -79,9 +81,9 @@ impl PeerLiveness {
     }
 }
 
-/// What a node knows of its neighbours.
+/// Tracks the liveness of all peers that send node heartbeats to this node.
 pub(crate) struct PeerTracker {
-    /// Tells one start of this process from another.
+    /// A random number that distinguishes this run of the process from earlier ones.
     incarnation: u64,
     lease_passes: u32,
     known: Mutex<BTreeMap<NodeId, Arc<PeerLiveness>>>,
@@ -123,8 +125,8 @@ impl PeerTracker {
         }
     }
 
-    /// Answers a vouch. Nothing is waited for, so what came before it in the stream was begun before, and what comes
-    /// after it finds its replica asleep.
+    /// Handles a node heartbeat and returns the encoded response. It is synchronous to preserve the order of the stream: earlier
+    /// messages have already started processing, and later ones find their replica dormant.
     pub(crate) fn handle_heartbeat(
         &self,
         body: &[u8],
@@ -154,13 +156,14 @@ fn pass_interval(settings: &Settings) -> Duration {
     settings.heartbeat_interval / PASSES_PER_HEARTBEAT
 }
 
-/// What was asked of a node, and its answer.
+/// The followers that a node heartbeat listed, and the peer's response.
 struct HeartbeatResult {
     followers: Vec<(ShardId, ReplicaId)>,
     response: Result<Bytes, TransportError>,
 }
 
-/// Watches, vouches, and lets leaders sleep, until it is dropped.
+/// Runs the watchdog until the future is dropped. It checks quorums, wakes followers whose leader timed out, sends node
+/// heartbeats and makes idle leaders dormant.
 pub(crate) async fn run(
     all: impl Fn() -> Vec<ShardHandle>,
     get: impl Fn(ShardId) -> Option<ShardHandle>,
@@ -200,7 +203,7 @@ pub(crate) async fn run(
                     ));
                 }
             }
-            // Some time before the list goes out: what was on its way when the ticks stopped arrives before it.
+            // Leaders become dormant midway between two lists, so that Raft messages still in flight arrive before the next list.
             (number, 1) if number % LIST_EVERY == LIST_EVERY / 2 => {
                 if let Some(idle_timeout) = settings.dormant_after {
                     make_idle_leaders_dormant(&handles, idle_timeout);
@@ -211,7 +214,7 @@ pub(crate) async fn run(
     }
 }
 
-/// Wakes followers whose leader nobody vouches for any more.
+/// Wakes the dormant followers whose leader is no longer confirmed by node heartbeats.
 fn wake_timed_out_followers(handles: &[ShardHandle], peers: &PeerTracker, settings: &Settings) {
     let spread = settings.election_timeout.1.saturating_sub(settings.election_timeout.0);
     let spread = u64::try_from(spread.as_nanos() / pass_interval(settings).as_nanos().max(1)).unwrap_or(u64::MAX);
@@ -223,15 +226,15 @@ fn wake_timed_out_followers(handles: &[ShardHandle], peers: &PeerTracker, settin
         };
         woken += 1;
         if woken > WAKES_MAX {
-            // The rest in the next pass.
+            // The remaining followers wake in a later pass.
             break;
         }
         handle.wake_for(why);
     }
 }
 
-/// A number of passes below `spread`, another for each replica: the shards of a lost node wake one after the other, and
-/// the followers of one shard do not ask for votes at the same moment.
+/// Jitter of fewer than `spread` passes, derived from the shard and the replica. It spreads out the wake-ups after a node fails,
+/// and makes it unlikely that the followers of one shard campaign at the same moment.
 fn stagger(handle: &ShardHandle, spread: u64) -> u32 {
     let mut name = [0; 12];
     name[..4].copy_from_slice(&handle.shard().0.to_le_bytes());
@@ -251,7 +254,7 @@ fn make_idle_leaders_dormant(handles: &[ShardHandle], idle_timeout: Duration) {
     }
 }
 
-/// One vouch for each node that has followers of leaders that sleep here.
+/// Builds one heartbeat for each node that hosts a follower of a local dormant leader.
 fn build_heartbeats(handles: &[ShardHandle], incarnation: u64, with_list: bool) -> Vec<(Target, NodeHeartbeat)> {
     let mut by_node: BTreeMap<NodeId, (Target, NodeHeartbeat)> = BTreeMap::new();
     for handle in handles {

@@ -1,6 +1,5 @@
-//! What this crate needs from others: log and state (waggle-store), the network between nodes (waggle-node), derived
-//! indexes (waggle-node), time. Store lies above shard, so shards run in simulation with model tables and an
-//! in-process wire.
+//! What this crate needs from others: log and state (waggle-store), the network between nodes (waggle-node), derived indexes
+//! (waggle-node), time. Store lies above shard, so shards run in simulation with model tables and an in-process transport.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -136,7 +135,7 @@ pub enum CallKind {
     TransferLeader = 4,
     /// A snapshot, whose files go beside the frame.
     Snapshot = 5,
-    /// From one node to another: it is there, and so are those of its leaders that sleep. Belongs to no shard.
+    /// A node heartbeat: the sending node and its dormant leaders are alive. It belongs to no shard.
     Vouch = 6,
 }
 
@@ -200,8 +199,8 @@ pub trait Transport: Send + Sync + 'static {
     ) -> BoxFuture<'static, Result<Bytes, TransportError>>;
 }
 
-/// The wire of a cluster with one node: there is no other replica. The gRPC wire takes its place as soon as shards have
-/// more than one.
+/// The transport of a single-node cluster, which has no remote replicas. The gRPC transport replaces it when shards have more
+/// than one replica.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoRemote;
 

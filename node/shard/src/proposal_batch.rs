@@ -1,8 +1,8 @@
-//! Proposals on their way to consensus.
+//! Batches proposals before they are submitted to Raft (write coalescing).
 //!
-//! Calls that arrive together are handed over together. Consensus would else begin with the first of them, because the
-//! scheduler runs a task right after the one that woke it; and each entry would have a sync, an append to every follower and
-//! a run of apply of its own.
+//! Proposals that arrive together are submitted together, in the order of their arrival. Tokio runs a woken task right after the
+//! task that woke it, so without this queue Raft would start on the first proposal alone. Each entry would then need its own
+//! sync, its own append to every follower and its own apply batch.
 
 use std::mem;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -18,7 +18,8 @@ use crate::types::{Command, Types};
 
 type Responder = openraft::type_config::alias::WriteResponderOf<Types>;
 
-/// What waits to be handed over. Each proposal holds its room, also when its caller has given up: so admission bounds it.
+/// Proposals that wait to be submitted. Each keeps its admission permit even if its caller has cancelled, so admission control
+/// bounds the queue.
 #[derive(Default)]
 pub(crate) struct ProposalQueue(Mutex<Batch>);
 
@@ -28,22 +29,22 @@ struct Batch {
     progress: Arc<BatchProgress>,
 }
 
-/// How far the proposals of one handing over got.
+/// How many proposals of a batch were submitted, and the error that stopped the rest.
 #[derive(Default)]
 struct BatchProgress {
     submitted: AtomicUsize,
     error: OnceLock<Fatal<Types>>,
 }
 
-/// The place of one proposal.
+/// Identifies one proposal within its batch.
 pub(crate) struct Ticket {
     progress: Arc<BatchProgress>,
     index: usize,
 }
 
 impl ProposalQueue {
-    /// Hands a proposal over as soon as everything has run that is ready to run now. Whoever stops waiting for the answer
-    /// stops nothing.
+    /// Queues a proposal, to be submitted after all tasks that are ready have run. It is submitted even if the caller stops
+    /// waiting for the result.
     pub(crate) fn push(
         self: &Arc<Self>,
         raft: &Consensus,
@@ -70,7 +71,8 @@ impl ProposalQueue {
 }
 
 impl Ticket {
-    /// Why consensus never saw the proposal, once its responder is gone. None: it may have.
+    /// The error that kept the proposal from reaching Raft. `None` means that it may have reached Raft. Call this only after the
+    /// proposal's responder was dropped.
     pub(crate) fn submit_error(&self) -> Option<&Fatal<Types>> {
         let error = self.progress.error.get()?;
         (self.index >= self.progress.submitted.load(Ordering::Acquire)).then_some(error)
@@ -83,7 +85,7 @@ async fn submit_batch(queue: Arc<ProposalQueue>, raft: Consensus) {
     let mut proposals = proposals.into_iter();
     for (command, responder, _permit) in proposals.by_ref() {
         if let Err(fatal) = raft.client_write_ff(command, Some(responder)).await {
-            // Before the others lose their responders, and look here.
+            // Set the error before the remaining responders are dropped, because their callers then read it.
             let _ = progress.error.set(fatal);
             return;
         }
@@ -91,8 +93,8 @@ async fn submit_batch(queue: Arc<ProposalQueue>, raft: Consensus) {
     }
 }
 
-/// Lets everything run first that is ready to run. Not tokio's `yield_now`, which waits for its own worker thread alone,
-/// whatever that is busy with.
+/// Yields to the tasks that are ready to run. Tokio's `yield_now` does not fit: it resumes only when its own worker thread is
+/// free, however long that thread stays busy.
 async fn yield_to_ready_tasks() {
     let mut has_yielded = false;
     std::future::poll_fn(|cx| {

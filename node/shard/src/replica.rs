@@ -94,7 +94,7 @@ impl<S> Clone for Ports<S> {
 /// The running replicas of a node. Which they are changes while it runs: [`Self::add`], [`Self::remove`].
 pub struct Shards {
     handles: Arc<RwLock<BTreeMap<ShardId, ShardHandle>>>,
-    /// Numbers for operators, and the sleep of shards. They end with this.
+    /// Background tasks for metrics, log compaction and node heartbeats. Dropping the set aborts them.
     keepers: JoinSet<()>,
     peers: Arc<PeerTracker>,
     services: Services,
@@ -179,7 +179,7 @@ impl Shards {
         reading(&self.handles).values().cloned().collect()
     }
 
-    /// Answers what another node says of its leaders that sleep.
+    /// Handles a node heartbeat from another node, and returns the encoded response.
     pub fn answer_vouch(&self, body: &[u8]) -> Result<Bytes, Malformed> {
         self.peers.handle_heartbeat(body, |shard| self.get(shard))
     }

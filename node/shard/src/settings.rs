@@ -16,9 +16,9 @@ pub struct Settings {
     pub election_timeout: (Duration, Duration),
     /// Time between heartbeats. One is skipped if the follower acknowledged a request sent within half of this time.
     pub heartbeat_interval: Duration,
-    /// A shard that was not used for so long sleeps: its replicas stop their timers, and heartbeats go once for each pair
-    /// of nodes instead of once for each shard. None: never. Shorter would make a shard that is used now and then pay for
-    /// falling asleep and waking, an extra round trip before its first write.
+    /// A shard that is idle for this long becomes dormant: its replicas stop their timers, and heartbeats are sent per pair of
+    /// nodes instead of per shard. `None` disables dormancy. A shorter time would penalise a shard that is used occasionally,
+    /// because waking adds a round trip before the first write.
     pub dormant_after: Option<Duration>,
     /// Fewest entries after which a snapshot is built; a large shard waits until the log has as many bytes as its last
     /// snapshot (see `snapshot_need.rs`).

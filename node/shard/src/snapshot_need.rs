@@ -1,8 +1,11 @@
-//! When a replica lets its old log entries go. The tables survive a crash without them; they are there for followers that
-//! were away. One that lacks more gets the whole state as files, so the log is kept until it has as many bytes as the rows.
+//! Decides when a replica compacts its log. To release the log is to allow it to be purged up to the applied index; openraft
+//! calls that a snapshot.
 //!
-//! While a follower receives the state the log stays. Else the entries would go that it needs after it, and a slow follower
-//! would be sent one state after the other and never be level.
+//! The tables are durable without the old entries, which are kept only for lagging followers. A follower that needs a purged
+//! entry must be sent a full snapshot, so the log is kept until it is as large as the tables, or reaches a size limit.
+//!
+//! Below a hard limit, the log is not released during a snapshot transfer. Otherwise the entries after the snapshot could be
+//! purged, and a slow follower would receive one snapshot after another without ever catching up.
 
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
@@ -12,39 +15,39 @@ use crate::error::Unavailable;
 use crate::handle::ShardHandle;
 use crate::propose::stopped;
 
-/// How often replicas are looked at.
+/// How often each replica's log is checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// Log that is never exceeded for the sake of a large shard: it is read and checked at every start.
+/// A release is due at this log size however large the shard is, because the log is read and verified at every start.
 const LOG_BYTES_MAX: u64 = 256 << 20;
-/// The same while the state is on its way to a follower.
+/// The log size at which a release stops waiting for snapshot transfers and lagging followers.
 const LOG_BYTES_HARD_MAX: u64 = 8 * LOG_BYTES_MAX;
-/// A transfer that broke off is tried again within so many looks.
+/// The log is kept for this many checks after a transfer ends, because an interrupted transfer is retried within that time.
 const GRACE_CHECKS: u32 = 5;
-/// A follower that is silent for longer may be away for good.
+/// The log is not kept for a follower that has been unresponsive for this long, because it may never return.
 const FOLLOWER_TIMEOUT: Duration = Duration::from_secs(5);
-/// Bytes of entries that stay behind a release, when `raft.kept_entries` would be far more.
+/// The bytes of entries to keep before the release index, when `raft.kept_entries` would keep far more.
 const KEPT_BYTES_MAX: u64 = 64 << 20;
-/// More than so many that fit are no large ones: `raft.kept_entries` alone decides.
+/// If this many entries fit in `KEPT_BYTES_MAX`, they are not large, and only `raft.kept_entries` applies.
 const LARGE_ENTRIES_KEPT_MAX: u64 = 4_000;
-/// What an entry costs in the log besides its payload, roughly.
+/// The approximate overhead of a log entry, in addition to its payload.
 const ENTRY_BYTES: u64 = 64;
 
-/// Somebody sends the state to a follower for as long as this is alive.
+/// Marks a snapshot transfer as in progress until it is dropped.
 pub(crate) struct TransferGuard(#[expect(dead_code, reason = "it is counted")] Arc<()>);
 
-/// What was applied since the log was last let go, and how large the shard is.
+/// Tracks the log's growth since the last release, the size of the tables, and the snapshot transfers in progress.
 #[derive(Debug, Default)]
 pub(crate) struct SnapshotNeed {
     entries: AtomicU64,
     log_bytes: AtomicU64,
-    /// Entries that a former process left. They count as soon as there is a new one: a release at the position that
-    /// consensus began with releases nothing.
+    /// Entries that an earlier process left in the log. They count only once a new entry is applied, because a release at the
+    /// index that Raft started with would have no effect.
     inherited_entries: AtomicU64,
     table_bytes: AtomicU64,
-    /// As many entries as before the last release have `KEPT_BYTES_MAX`.
+    /// How many entries fit in `KEPT_BYTES_MAX`, at the average size of those in the last release.
     kept: AtomicU64,
     transfers: Mutex<Weak<()>>,
-    /// How many more looks the log stays for.
+    /// The remaining checks for which the log is kept after the last transfer.
     grace_checks: AtomicU32,
 }
 
@@ -60,7 +63,7 @@ impl SnapshotNeed {
             .fetch_add(payload_bytes + entries * ENTRY_BYTES, Ordering::Relaxed);
     }
 
-    /// The log up to what is applied may go.
+    /// Restarts the counts after the log was released up to the applied index.
     pub(crate) fn record_release(&self) {
         let entries = self.entries.swap(0, Ordering::Relaxed);
         let bytes = self.log_bytes.swap(0, Ordering::Relaxed);
@@ -68,13 +71,13 @@ impl SnapshotNeed {
         self.kept.store(fit, Ordering::Relaxed);
     }
 
-    /// Consensus keeps a number of entries behind a release, whatever their size. With large ones it keeps so many instead.
+    /// The number of entries to keep before the release index, if entries are large. openraft keeps a fixed number, whatever their size.
     fn large_entries_kept(&self) -> Option<u64> {
         let kept = self.kept.load(Ordering::Relaxed);
         (1..LARGE_ENTRIES_KEPT_MAX).contains(&kept).then_some(kept)
     }
 
-    /// Nobody is waited for any more.
+    /// Whether the log is too large to wait any longer for transfers or lagging followers.
     fn is_at_hard_limit(&self) -> bool {
         self.log_bytes.load(Ordering::Relaxed) >= LOG_BYTES_HARD_MAX
     }
@@ -90,7 +93,7 @@ impl SnapshotNeed {
         TransferGuard(held)
     }
 
-    /// To be asked once in each look.
+    /// Whether a transfer is in progress or has ended recently. Call it once per check, because it counts down the grace period.
     fn poll_transfers(&self) -> bool {
         let transfers = self.transfers.lock().unwrap_or_else(PoisonError::into_inner);
         if transfers.strong_count() > 0 {
@@ -113,7 +116,7 @@ impl SnapshotNeed {
     }
 }
 
-/// Lets logs go that are due until it is aborted.
+/// Releases each replica's log when that is due, until the task is aborted.
 pub(crate) async fn trigger(all: impl Fn() -> Vec<ShardHandle>, entries_min: u64) {
     let mut checks = tokio::time::interval(CHECK_INTERVAL);
     checks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
@@ -121,8 +124,9 @@ pub(crate) async fn trigger(all: impl Fn() -> Vec<ShardHandle>, entries_min: u64
         checks.tick().await;
         for handle in all() {
             let need = handle.snapshot_need();
-            // One that has stopped needs none.
-            // What is released stays for `log_entries_kept` more: who has that much may lose the rest.
+            // Errors are ignored: they mean that the replica has stopped, and then it needs no compaction.
+            // Only a follower that has not passed the previous release index delays a release. The others rely on the
+            // `log_entries_kept` entries that openraft keeps before the new one.
             let released = || handle.status().snapshot_index;
             if need.is_due(entries_min) && (need.is_at_hard_limit() || !has_lagging_follower(&handle, released())) {
                 let _ = handle.release_log().await;
@@ -134,7 +138,7 @@ pub(crate) async fn trigger(all: impl Fn() -> Vec<ShardHandle>, entries_min: u64
 }
 
 impl ShardHandle {
-    /// Lets the log up to what is applied go, and does not wait for it. openraft calls it a snapshot.
+    /// Asks openraft for a snapshot, which releases the log up to the applied index. Does not wait for it.
     async fn release_log(&self) -> Result<(), Unavailable> {
         self.raft().trigger().snapshot().await.map_err(|fatal| stopped(&fatal))
     }
@@ -155,7 +159,7 @@ impl ShardHandle {
         purged.map_err(|fatal| stopped(&fatal))
     }
 
-    /// Removes what is so far behind the last release.
+    /// Purges the log except for the `kept` entries before the release index, unless a responsive follower still needs it.
     async fn purge_keeping(&self, kept: u64) -> Result<(), Unavailable> {
         let status = self.status();
         match status.snapshot_index.and_then(|released| released.checked_sub(kept)) {
@@ -168,7 +172,8 @@ impl ShardHandle {
     }
 }
 
-/// Whether a follower that answers is still on its way to an entry. One that got the state stands at the last release.
+/// Whether a responsive follower has not yet passed `index`. That includes a follower exactly at `index`, because one that has
+/// just installed a snapshot is at the release index.
 fn has_lagging_follower(handle: &ShardHandle, index: Option<u64>) -> bool {
     let mut followers = handle.followers().into_values();
     followers.any(|it| it.matched <= index && it.heard_ago.is_some_and(|ago| ago < FOLLOWER_TIMEOUT))

@@ -1,8 +1,9 @@
-//! The state of a replica for followers whose entries are gone from the log.
+//! Writes snapshot files on demand, for followers that need entries which were purged from the log.
 //!
-//! openraft wants a snapshot before it lets old entries go, and names it by a position. The tables survive a crash without
-//! one, so a position is all that it gets. Files are written when a follower needs them, once for all of them until the log
-//! goes on to the next position: docs/develop/design/replication.md#snapshots.
+//! openraft requires a snapshot before it purges entries, and identifies the snapshot by a log position. The tables are durable
+//! without one, so openraft is given only the position. The files are written when a follower needs them, and all followers share
+//! them until the log is released at a later position. Files older than the release index are never reused. See
+//! docs/develop/design/replication.md#snapshots.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,34 +19,34 @@ use crate::types::SnapshotMeta;
 /// What openraft passes around as the data of a snapshot.
 #[derive(Clone)]
 pub enum SnapshotData {
-    /// It arrived.
+    /// Files that were received from the leader.
     Files(SnapshotFiles),
-    /// It is written by whoever sends it.
+    /// Files that the sender writes when it needs them.
     Unwritten(Unwritten),
 }
 
-/// A promise of files.
+/// A handle to snapshot files that may not exist yet.
 #[derive(Clone)]
 pub struct Unwritten(Arc<SnapshotSource>);
 
-/// Files for a follower.
+/// Snapshot files that are ready to be sent to a follower.
 pub(crate) struct PreparedSnapshot {
-    /// What they hold: at least what openraft knows.
+    /// The position of the files, which may be later than the one that openraft knows.
     pub(crate) meta: SnapshotMeta,
     pub(crate) files: SnapshotFiles,
-    /// To be held until they have arrived: the log stays meanwhile.
+    /// Hold this until the transfer ends: it delays the release of the log.
     pub(crate) transfer: TransferGuard,
 }
 
-/// Where the files of a replica come from.
+/// Provides the snapshot files of one replica.
 pub(crate) struct SnapshotSource {
     state: Arc<dyn StateStore>,
     need: Arc<SnapshotNeed>,
-    /// Of this node: at most one snapshot is written at a time.
+    /// Shared by all replicas, so that the node writes at most one snapshot at a time.
     building: Arc<Semaphore>,
-    /// One writes; others wait, and take what he wrote.
+    /// One caller writes the files; the others wait and then reuse them.
     write_lock: Arc<Mutex<()>>,
-    /// Entries up to here may be gone from the log: older files lead nowhere.
+    /// The release index. Entries up to it may be purged, so a follower could not catch up from an older snapshot.
     released: AtomicU64,
 }
 
@@ -75,8 +76,8 @@ impl SnapshotSource {
 }
 
 impl Unwritten {
-    /// The files, written if there are none. None: the log went on from the position that openraft `knows`, and would not
-    /// lead on from there.
+    /// Returns the current snapshot files, and writes them first if they are missing or too old. Returns `None` if the log was
+    /// released past `known`, the position that openraft knows, because replication could not continue from there.
     pub(crate) async fn get_or_write(&self, known: &SnapshotMeta) -> Result<Option<PreparedSnapshot>, Fault> {
         let source = Arc::clone(&self.0);
         let transfer = source.need.begin_transfer();
@@ -87,7 +88,7 @@ impl Unwritten {
         let write_lock = Arc::clone(&source.write_lock).lock_owned().await;
         let permit = Arc::clone(&source.building).acquire_owned().await.ok();
         let writing = tokio::task::spawn_blocking(move || {
-            // Here and not outside: a caller who gives up does not stop the work.
+            // The guards move into the task, because the write continues even if the caller is cancelled.
             let _held = (write_lock, permit);
             match source.state.current_snapshot()? {
                 Some((meta, files)) if meta.last_log_id.is_some_and(|last| last.index >= released) => Ok((meta, files)),

@@ -1,4 +1,5 @@
-//! How a replica stands, for whoever routes, balances or watches.
+//! Reports the status of a replica, for routing, leader balancing and monitoring. It is derived from openraft's metrics, which
+//! lag slightly, so it is no substitute for a linearizable read.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -10,34 +11,35 @@ use waggle_domain::cluster::meta::ShardId;
 use crate::handle::{CATCH_UP_INDEX_UNKNOWN, ShardHandle};
 use crate::types::{LogId, Member, ReplicaId};
 
-/// A replica's part in its shard.
+/// A replica's role in its shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
     /// Receives entries and does not vote.
     Learner,
-    /// Follows.
+    /// Replicates the leader's log.
     Follower,
-    /// Asks for votes.
+    /// Is campaigning for leadership.
     Candidate,
-    /// Leads.
+    /// Is the leader, as far as it knows.
     Leader,
     /// Stopped or halted.
     Stopped,
 }
 
-/// How a replica stands, as consensus last reported it: a moment behind what callers were answered. For a read that must
-/// see a write use [`ShardHandle::linearizable_read`].
+/// The status of a replica as Raft last reported it, which can lag behind responses that callers have already received. For a
+/// read that must see a write, use [`ShardHandle::linearizable_read`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
     /// The shard.
     pub shard: ShardId,
     /// The replica.
     pub replica: ReplicaId,
-    /// Its part.
+    /// Its role.
     pub role: Role,
-    /// The leader that it knows; it may be long gone.
+    /// The last known leader, which may have failed long ago.
     pub leader: Option<(ReplicaId, Member)>,
-    /// Somebody leads and was heard in the last seconds: by a majority if this replica leads, by this replica if not.
+    /// Whether the shard has a live leader: in the last few seconds, this replica had contact with the leader or, if it is the
+    /// leader, with a majority.
     pub is_led: bool,
     /// Its term.
     pub term: u64,
@@ -45,37 +47,37 @@ pub struct Status {
     pub last_index: Option<u64>,
     /// Last entry that it knows to be committed.
     pub committed_index: Option<u64>,
-    /// Last entry that a majority has, as the leader said; this replica may not have it yet.
+    /// The commit index that the leader reported. This replica may not have that entry yet.
     pub cluster_committed_index: Option<u64>,
-    /// Last entry in its tables.
+    /// Last entry applied to its tables.
     pub applied_index: Option<u64>,
-    /// Committed entries that are not in its tables yet. None: it has not heard from its present leader how far the others are.
+    /// Its lag: the number of committed entries that it has not applied. `None` until the current leader has reported a commit index.
     pub lacks: Option<u64>,
-    /// Whether it has applied all that was committed when it first heard from a leader after its start. An entry may have
-    /// megabytes, so that few lacking ones say nothing about a replica that was away.
+    /// Whether it has caught up since it started, by applying everything that was committed at its first contact with a leader.
+    /// An entry can be megabytes in size, so a small lag does not show that a replica has recovered from downtime.
     pub is_whole: bool,
-    /// Up to here entries may be removed from its log.
+    /// The index up to which its log may be purged.
     pub snapshot_index: Option<u64>,
-    /// Last entry removed from its log.
+    /// Last entry purged from its log.
     pub purged_index: Option<u64>,
-    /// Voters, in a joint configuration those of both.
+    /// The voters. In a joint configuration, those of both sets.
     pub voters: Vec<ReplicaId>,
-    /// A change of the voters is in progress.
+    /// Whether a membership change is in progress: the configuration is joint, or is not committed yet.
     pub is_joint: bool,
-    /// It has reached the joint configuration, and that is committed: somebody must finish it.
+    /// Whether a joint configuration is committed, so that the leader must still complete the change.
     pub half_changed: bool,
-    /// Everybody.
+    /// All voters and learners.
     pub members: BTreeMap<ReplicaId, Member>,
     /// Proposals in flight.
     pub proposals_in_flight: usize,
-    /// It sleeps: nobody used the shard for a while.
+    /// Whether it is dormant because the shard is idle.
     pub dormant: bool,
-    /// Why it has halted.
+    /// The error that halted it, if any.
     pub halted: Option<String>,
 }
 
 impl ShardHandle {
-    /// How the replica stands.
+    /// Returns the current status of the replica.
     pub fn status(&self) -> Status {
         let metrics = self.inner.raft.metrics().borrow_watched().clone();
         let membership = metrics.membership_config.membership();
@@ -87,7 +89,7 @@ impl ShardHandle {
         let is_led = halted.is_none() && self.has_live_leader(&metrics);
         let dormant = self.is_dormant();
         let applied = index(metrics.last_applied).unwrap_or(0);
-        // From its present leader: what it heard before may be of long ago.
+        // Only a commit index from the current term counts, because an earlier one may be arbitrarily stale.
         let committed = metrics
             .cluster_committed
             .filter(|last| last.leader_id.term == metrics.current_term)
@@ -131,7 +133,7 @@ impl ShardHandle {
         }
     }
 
-    /// Remembers the first commit index that is heard, and tells whether it is applied.
+    /// Records the first commit index seen since the start, and returns whether it has been applied.
     fn has_caught_up(&self, committed: Option<u64>, applied: u64) -> bool {
         let catch_up_index = &self.inner.catch_up_index;
         if let Some(committed) = committed {

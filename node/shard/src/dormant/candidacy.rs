@@ -1,28 +1,31 @@
-//! Requests for votes at a replica that sleeps.
+//! Screens vote and pre-vote requests at a dormant replica (leader stickiness).
+//!
+//! Raft's lease expires during dormancy, so Raft alone would let a candidate depose a healthy leader. This check stands in for
+//! the lease. It can only refuse a request: Raft alone grants votes.
 
 use super::Mode;
 use crate::handle::ShardHandle;
 use crate::types::ReplicaId;
 
-/// What becomes of a candidate's request at this replica.
+/// What this replica does with a vote request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum VoteRequestAction {
-    /// Consensus decides.
+    /// Raft decides.
     PassToRaft,
-    /// It is refused: the leader's node lives.
+    /// Refuse, because the leader's node is alive.
     Refuse,
-    /// It is refused, and the leader that slept here says that it is there.
+    /// Refuse, because this replica is the dormant leader. It wakes and sends a heartbeat.
     RefuseAndWake,
 }
 
 impl ShardHandle {
-    /// Whether a request for votes is refused without asking consensus, whose lease ran out while the replica slept.
+    /// Decides whether to refuse a vote request before it reaches Raft, whose lease has expired during dormancy.
     pub(crate) fn screen_vote_request(&self, candidate: ReplicaId, is_transfer: bool) -> VoteRequestAction {
         match &self.dormancy().lock().mode {
             Mode::Awake => VoteRequestAction::PassToRaft,
             _ if is_transfer => VoteRequestAction::PassToRaft,
             Mode::Leading { .. } => VoteRequestAction::RefuseAndWake,
-            // The leader itself asks for votes: it has started anew and leads no longer.
+            // A request from the leader itself is not refused: it has restarted and is no longer the leader.
             Mode::Following { leader, node, .. } if *leader != candidate && node.is_alive() => {
                 VoteRequestAction::Refuse
             }

@@ -1,6 +1,8 @@
-//! Whether somebody leads. Consensus alone does not say: a leader that lost its majority stays in office, and a follower
-//! remembers a dead leader until another one is elected. What was heard lately does, and the liveness of nodes for shards
-//! that sleep.
+//! Decides whether a shard has a live leader, and feeds the quorum check (CheckQuorum) in `check_quorum.rs`.
+//!
+//! Raft state alone is not enough: an openraft leader that has lost its quorum does not step down, and a follower remembers a
+//! failed leader until the next election. A leader therefore counts as live only after recent contact, through Raft messages
+//! while the shard is awake and through node heartbeats while it is dormant.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -15,13 +17,14 @@ use crate::handle::ShardHandle;
 use crate::ports::Target;
 use crate::types::{ReplicaId, Types};
 
-/// Lists without an answer after which a follower of a sleeping leader counts as away.
+/// A dormant leader considers a follower unresponsive after this many consecutive leader lists without a response.
 const MISSED_RESPONSES_MAX: u32 = 2;
-/// So many leases without a word of the leader, and there is none, whatever consensus remembers.
+/// After this many leases without contact the shard counts as leaderless, even if Raft still names a leader.
 const LEADER_TIMEOUT_LEASES: u32 = 3;
 
 impl Mode {
-    /// Whether a replica that sleeps has a leader: a majority answers it, or its node is alive. None: it is awake.
+    /// Whether a dormant replica has a live leader. On the leader, a majority must be responsive; on a follower, the leader's
+    /// node must be alive. `None` if the replica is awake.
     pub(super) fn has_live_leader(&self) -> Option<bool> {
         match self {
             Self::Awake => None,
@@ -41,8 +44,8 @@ impl Mode {
         }
     }
 
-    /// Whether a leader was heard in this sleep: by a majority if the replica leads. One that fell asleep a moment ago, and whose
-    /// followers did not answer, has learned nothing.
+    /// Whether the leader is confirmed in this period of dormancy: on the leader by a majority's responses, and on a follower by
+    /// node heartbeats. A leader that has just become dormant is unconfirmed until its followers respond.
     pub(super) fn is_leader_confirmed(&self) -> bool {
         match self {
             Self::Awake => false,
@@ -83,7 +86,7 @@ impl ShardHandle {
         followers.iter().map(|target| target.to).filter(responds).collect()
     }
 
-    /// Whether somebody leads and was heard lately.
+    /// Whether the shard has a leader with recent contact.
     pub(crate) fn has_live_leader(&self, metrics: &RaftMetrics<Types>) -> bool {
         let state = self.dormancy().lock();
         state
@@ -105,10 +108,13 @@ impl ShardHandle {
         is_only_voter || acknowledged || is_recent(state.leader_seen_at)
     }
 
-    /// Looks whether a majority answers a leader, for all that it tells its followers from here on: they hear it, and cannot know
-    /// that the others have another leader by now. Suspends or resumes its appends accordingly.
+    /// Checks whether a majority responds to this leader, and suspends or resumes its appends accordingly. Call it once per watchdog pass.
+    ///
+    /// The result also flags the leader's later messages. A follower that still receives them could not otherwise know that the
+    /// majority may have elected another leader.
     pub(crate) fn check_quorum(&self, lease_passes: u32) {
-        // The lock first, as everywhere here: who holds the metrics keeps consensus from writing them, and then nobody else reads.
+        // Lock order: the state, then the metrics. Borrowing the metrics blocks Raft from updating them, and a blocked update
+        // blocks all other readers, so the reverse order could deadlock.
         let mut state = self.dormancy().lock();
         let (quorum_lost, observation) = match &state.mode {
             Mode::Leading { .. } if !state.mode.is_leader_confirmed() => (false, Observation::Unconfirmed),
@@ -137,7 +143,7 @@ impl ShardHandle {
         }
     }
 
-    /// The leader was heard: it is there, and whoever slept under it wakes.
+    /// Records contact with the leader, and wakes this replica if it is dormant.
     pub(crate) fn record_leader_contact(&self) {
         let mut state = self.dormancy().lock();
         state.leader_seen_at = Some(Instant::now());
