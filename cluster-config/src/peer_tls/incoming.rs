@@ -172,7 +172,7 @@ async fn handshake(
                     tracing::warn!(%address, %error, "TLS handshake refused; further failures from this address are not logged for a minute");
                 }
             } else {
-                tracing::debug!(%address, %error, "TLS handshake ended");
+                tracing::debug!(%address, %error, "the connection closed during the TLS handshake");
             }
             None
         }

@@ -350,7 +350,7 @@ fn check_order(position: &Position, entry: &LogEntry) -> Result<(), Fault> {
         Some(last) if entry.log_id <= last || entry.log_id.index <= last.index => Err(Fault::new(
             "shard_apply_order",
             format!(
-                "apply entry {} after {last}: not a later one; report this as a bug",
+                "apply entry {} after {last}: the entries are out of order; report this as a bug",
                 entry.log_id
             ),
         )),

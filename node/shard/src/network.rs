@@ -325,7 +325,7 @@ fn decode_response<A: Message>(
     match Reply::<A>::from_bytes(&bytes) {
         Ok(Reply(Ok(response))) => Ok(response),
         Ok(Reply(Err(why))) => Err(unreachable_because(format!(
-            "replica {} does not respond: {why}",
+            "replica {} rejected the request: {why}",
             target.to
         ))),
         Err(malformed) => Err(unreachable_because(format!(

@@ -74,7 +74,7 @@ pub(crate) async fn transfer_leadership(
             // The target runs an older release without this call, and takes over with cold caches.
             Ok(Err(status)) if status.code() == Code::Unimplemented => {}
             Ok(Err(status)) => {
-                tracing::warn!(shard = %handle.shard(), heir = target, %status, "leadership transfer failed: the target did not take over; choosing another");
+                tracing::warn!(shard = %handle.shard(), heir = target, %status, "leadership transfer aborted: the target failed to prepare");
                 return Err(Unavailable::NoQuorum);
             }
             Err(_) => {

@@ -82,7 +82,7 @@ async fn reconcile_shard(engine: &Engine, handle: ShardHandle, placement: Arc<Pl
             members,
         });
     };
-    tracing::info!(%shard, ?step, "change the membership");
+    tracing::info!(%shard, ?step, "changing the membership");
     // Wake a dormant shard to get fresh acknowledgements: the followers' last ones may be old.
     let _ = handle.wake(STEP_TIMEOUT).await;
     let outcome = match step {

@@ -219,7 +219,7 @@ async fn watch(reconciler: &Arc<Reconciler>, channel: tonic::transport::Channel,
     let mut placements = match tokio::time::timeout(WATCH_IDLE_TIMEOUT, client.watch_placement(request)).await {
         Ok(Ok(response)) => response.into_inner(),
         Ok(Err(status)) => return status,
-        Err(_) => return Status::deadline_exceeded("no answer"),
+        Err(_) => return Status::deadline_exceeded("no response"),
     };
     loop {
         match tokio::time::timeout(WATCH_IDLE_TIMEOUT, placements.next()).await {
@@ -238,7 +238,7 @@ async fn watch(reconciler: &Arc<Reconciler>, channel: tonic::transport::Channel,
             Ok(Some(Err(status))) => return status,
             Ok(None) => return Status::unavailable("the stream has ended"),
             // The peer may itself be cut off from new placements.
-            Err(_) => return Status::ok("no news"),
+            Err(_) => return Status::ok("no new placement"),
         }
     }
 }

@@ -326,7 +326,7 @@ impl Transport for GrpcTransport {
     ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
         let engine = self.engine.get().and_then(Weak::upgrade);
         if engine.is_some_and(|engine| !engine.may_send_snapshot(target.shard)) {
-            let why = "this replica is damaged or has left, so another sends the snapshot";
+            let why = "this replica is corrupt or was removed; another must send the snapshot";
             return Box::pin(async { Err(TransportError::Unreachable(why.to_owned())) });
         }
         let (peers, snapshot_permit, target) = (
