@@ -32,8 +32,15 @@ impl ApplyBacklog {
             return true;
         };
         let mut appends = self.0.lock();
-        // Entries that are sent again, or that a new leader replaces, must not count twice.
-        appends.retain(|append| Some(append.last_index) > applied && append.last_index < first.log_id.index);
+        // Uncommitted entries that are sent again, or that a new leader replaces, must not count twice.
+        appends.retain(|append| {
+            let is_kept = Some(append.last_index) <= committed || append.last_index < first.log_id.index;
+            is_kept && Some(append.last_index) > applied
+        });
+        // A new leader's probe can repeat committed entries, which adds nothing.
+        if Some(last.log_id.index) <= committed {
+            return true;
+        }
         let mut backlog = 0;
         for append in appends.iter() {
             if Some(append.last_index) <= committed {
@@ -74,6 +81,9 @@ mod tests {
         }
         assert!(!backlog.admit(&large(6), None, Some(5)));
         assert!(backlog.admit(&[], None, Some(5)));
+        // Entries that are sent again neither count nor reset the backlog.
+        assert!(backlog.admit(&large(2), None, Some(5)));
+        assert!(!backlog.admit(&large(6), None, Some(5)));
         assert!(backlog.admit(&large(6), Some(1), Some(5)));
     }
 
@@ -84,7 +94,7 @@ mod tests {
             assert!(backlog.admit(&large(index), None, None));
         }
         for _ in 0..8 {
-            assert!(backlog.admit(&large(5), None, Some(5)));
+            assert!(backlog.admit(&large(5), None, Some(4)));
         }
     }
 }

@@ -324,9 +324,9 @@ impl<'a> Input<'a> {
                 },
             );
         }
-        // An empty membership is what a replica starts with; openraft's checked constructor refuses it.
-        if configs.is_empty() && nodes.is_empty() {
-            return Ok(Membership::default());
+        // A replica starts with no set of voters at all. An empty set could never have a quorum.
+        if configs.iter().any(BTreeSet::is_empty) {
+            return Err(Malformed::Shape("a membership"));
         }
         Membership::new(configs, nodes).map_err(|_| Malformed::Shape("a membership"))
     }

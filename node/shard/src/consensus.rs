@@ -57,11 +57,7 @@ pub(crate) async fn stop(raft: &Consensus) {
 
 /// Stops consensus of a replica. Whether its task ended well is all the same: it has ended.
 pub(crate) async fn ends(handle: &ShardHandle, deadline: Instant) -> bool {
-    let raft = handle.raft().clone();
-    #[expect(
-        clippy::disallowed_methods,
-        reason = "openraft loses its own end when whoever waits for it gives up"
-    )]
-    let ending = tokio::spawn(async move { raft.shutdown().await });
-    timeout_at(deadline, ending).await.is_ok()
+    // openraft lets the calls of its replication tasks run to their end, and those tasks keep the database open.
+    handle.dormancy().signals.stopping.send_replace(true);
+    timeout_at(deadline, handle.raft().shutdown()).await.is_ok()
 }

@@ -28,6 +28,7 @@ use crate::proposal_batch::ProposalQueue;
 use crate::propose::{Admission, HybridClock, Proposal, read_error, stopped, write_error};
 use crate::snapshot_need::SnapshotNeed;
 use crate::state_files::SnapshotData;
+use crate::sync_barrier::SyncBarrier;
 use crate::telemetry;
 use crate::types::{Command, LogId, ReplicaId, SnapshotMeta, Types};
 
@@ -69,6 +70,7 @@ pub(crate) struct Inner {
     pub(crate) stamps: HybridClock,
     pub(crate) proposal_queue: Arc<ProposalQueue>,
     pub(crate) apply_backlog: ApplyBacklog,
+    pub(crate) sync_barrier: SyncBarrier,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) closing: AtomicBool,
     /// Set once a leader was missing entries that are committed here. This replica may have their only copy.
@@ -197,25 +199,7 @@ impl ShardHandle {
         Ok(match frame.kind {
             CallKind::Append => {
                 let request = AppendEntriesRequest::from_bytes(&frame.body)?;
-                if let Some(why) = self.rejection_reason(&request) {
-                    return Ok(reply::<AppendResponse, _>(Err(why)));
-                }
-                if !self.backlog_admits(&request) {
-                    return Ok(reply::<AppendResponse, _>(Err(
-                        "too many committed entries wait for apply",
-                    )));
-                }
-                let _guard = self.begin_append();
-                let response = raft.append_entries(request).await.map(AppendResponse::from);
-                // An append from a deposed leader does not wake this replica.
-                if matches!(&response, Ok(response) if !matches!(response, AppendResponse::HigherVote(_))) {
-                    if frame.alone {
-                        self.wake_for(Wake::Message);
-                    } else {
-                        self.record_leader_contact();
-                    }
-                }
-                reply(response)
+                reply(self.handle_append(request, frame.alone).await)
             }
             CallKind::Vote | CallKind::PreVote => {
                 let call = VoteCall::from_bytes(&frame.body)?;
@@ -230,6 +214,45 @@ impl ShardHandle {
             CallKind::Snapshot => return Err(Malformed::Shape("a snapshot without files")),
             CallKind::Vouch => return Err(Malformed::Shape("a node heartbeat that was sent to a replica")),
         })
+    }
+
+    async fn handle_append(
+        &self,
+        request: AppendEntriesRequest<Types>,
+        is_leader_alone: bool,
+    ) -> Result<AppendResponse, String> {
+        if let Some(why) = self.rejection_reason(&request) {
+            return Err(why.to_owned());
+        }
+        if !self.backlog_admits(&request) {
+            return Err("too many committed entries wait for apply".to_owned());
+        }
+        let raft = &self.inner.raft;
+        let _guard = self.begin_append();
+        let barrier = self.inner.sync_barrier.observe(&request);
+        let result = raft.append_entries(request).await.map_err(|error| error.to_string())?;
+        let response = AppendResponse::from(result);
+        if response != AppendResponse::Success {
+            self.inner.sync_barrier.clear();
+        }
+        // An append from a deposed leader does not wake this replica.
+        if matches!(response, AppendResponse::HigherVote(_)) {
+            return Ok(response);
+        }
+        if is_leader_alone {
+            self.wake_for(Wake::Message);
+        } else {
+            self.record_leader_contact();
+        }
+        if response == AppendResponse::Success && barrier.is_some() {
+            // The leader has stopped waiting long before.
+            let lease = Duration::from_millis(raft.config().election_timeout_max);
+            let synced = within(lease, raft.watch_log_progress().wait_until_ge(&barrier)).await;
+            if !matches!(synced, Ok(Ok(_))) {
+                return Err("earlier entries are not synced yet".to_owned());
+            }
+        }
+        Ok(response)
     }
 
     /// Returns why an append must be rejected. openraft asserts these conditions only in debug builds. A leader can be missing

@@ -26,6 +26,7 @@ mod settings;
 mod snapshot_need;
 mod state_files;
 mod status;
+mod sync_barrier;
 mod telemetry;
 mod types;
 mod worker;

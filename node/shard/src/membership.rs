@@ -114,17 +114,27 @@ impl ShardHandle {
                 hint: self.leader_hint(),
             });
         }
+        let term = metrics.borrow_watched().current_term;
         loop {
-            // This needs a timeout: if Raft is blocked on its disk, its queue fills up and accepts no more requests.
-            match timeout_at(deadline, self.raft().trigger().transfer_leader(to)).await {
-                Ok(triggered) => triggered.map_err(|fatal| stopped(&fatal))?,
-                Err(_) => return Err(Unavailable::NoQuorum),
+            if metrics.borrow_watched().current_term == term {
+                // This needs a timeout: if Raft is blocked on its disk, its queue fills up and accepts no more requests.
+                match timeout_at(deadline, self.raft().trigger().transfer_leader(to)).await {
+                    Ok(triggered) => triggered.map_err(|fatal| stopped(&fatal))?,
+                    Err(_) => return Err(Unavailable::NoQuorum),
+                }
             }
             let retry_at = (Instant::now() + TRANSFER_RETRY_INTERVAL).min(deadline);
             loop {
-                let leader = metrics.borrow_watched().current_leader;
+                let (leader, leader_term) = {
+                    let now = metrics.borrow_watched();
+                    (now.current_leader, now.current_term)
+                };
                 if leader.is_some_and(|leader| leader != self.status().replica) {
                     return Ok(started.elapsed());
+                }
+                // The transfer expired, and this replica was elected again. Another attempt would block its writes once more.
+                if leader.is_some() && leader_term > term {
+                    return Err(Unavailable::NoQuorum);
                 }
                 match timeout_at(retry_at, metrics.changed()).await {
                     Ok(Ok(())) => {}

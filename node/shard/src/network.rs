@@ -24,6 +24,7 @@ use openraft::raft::{
     AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
     VoteRequest, VoteResponse,
 };
+use tokio::sync::watch;
 use waggle_domain::cluster::meta::ShardId;
 
 use crate::message::{AppendResponse, Message, Reply, SnapshotHead, VoteCall};
@@ -57,6 +58,8 @@ pub(crate) struct LeaderSignals {
     pub(crate) quorum_lost: AtomicBool,
     /// No appends may be sent: see `check_quorum.rs`.
     pub(crate) suspended: AtomicBool,
+    /// The replica is shutting down, which ends its calls.
+    pub(crate) stopping: watch::Sender<bool>,
     pub(crate) acknowledgements: Acknowledgements,
 }
 
@@ -103,12 +106,15 @@ impl RaftNetworkFactory<Types> for Network {
             signals: Arc::clone(&self.signals),
             // This also applies to commit notices: the follower responds to one only after it has synced the preceding entries.
             append_timeout: APPEND_TIMEOUT.max(self.heartbeat_timeout),
+            heartbeat_timeout: None,
         }
     }
 
     async fn new_heartbeat_client(&mut self, target: ReplicaId, node: &Member) -> Connection {
         let mut connection = self.new_client(target, node).await;
-        connection.append_timeout = self.heartbeat_timeout;
+        connection.heartbeat_timeout = Some(self.heartbeat_timeout);
+        // Just before the call is dropped, so that the transport sees the timeout and can detect a dead link.
+        connection.append_timeout = self.heartbeat_timeout * 15 / 16;
         connection
     }
 }
@@ -120,6 +126,20 @@ pub(crate) struct Connection {
     signals: Arc<LeaderSignals>,
     /// Replaces the timeout that openraft passes, which is only the heartbeat interval.
     append_timeout: Duration,
+    /// Set if the connection is for heartbeats. The transport extends a timeout while large frames are in flight, but openraft
+    /// sends no other heartbeat until this one has ended.
+    heartbeat_timeout: Option<Duration>,
+}
+
+async fn within(
+    limit: Option<Duration>,
+    response: BoxFuture<'static, Result<Bytes, TransportError>>,
+) -> Result<Bytes, TransportError> {
+    let Some(after) = limit else {
+        return response.await;
+    };
+    let timed = tokio::time::timeout(after, response).await;
+    timed.unwrap_or(Err(TransportError::Timeout { after }))
 }
 
 impl Connection {
@@ -138,7 +158,18 @@ impl Connection {
             self.transport.call(&self.target, frame, timeout)
         };
         let target = self.target.clone();
-        async move { decode_response(&target, kind, response.await) }
+        let mut stopping = self.signals.stopping.subscribe();
+        let limit = self.heartbeat_timeout;
+        async move {
+            let response = tokio::select! {
+                biased;
+                response = within(limit, response) => response,
+                _ = stopping.wait_for(|is_stopping| *is_stopping) => {
+                    Err(TransportError::Unreachable("this replica is shutting down".to_owned()))
+                }
+            };
+            decode_response(&target, kind, response)
+        }
     }
 
     /// Sends an append. A follower that has lost acknowledged entries is reported as unreachable, so that its responses do not

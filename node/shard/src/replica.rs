@@ -28,6 +28,7 @@ use crate::node_heartbeat::{self, PeerTracker};
 use crate::ports::{ApplyObserver, Clock, StateStore, Storage, Transport};
 use crate::propose::{Admission, HybridClock};
 use crate::settings::Settings;
+use crate::sync_barrier::SyncBarrier;
 use crate::types::{Member, ReplicaId};
 use crate::{snapshot_need, telemetry};
 
@@ -318,6 +319,7 @@ async fn start_replica<S: Storage>(
         stamps: HybridClock::default(),
         proposal_queue: Arc::default(),
         apply_backlog: ApplyBacklog::default(),
+        sync_barrier: SyncBarrier::default(),
         clock: Arc::clone(&ports.clock),
         closing: AtomicBool::new(false),
         has_diverged: AtomicBool::new(false),

@@ -70,3 +70,64 @@ async fn only_a_conflict_with_what_was_acknowledged_to_this_leader_is_a_reversio
     assert!(send(request(5, None)).await.is_err());
     assert!(signals.acknowledgements.is_reverted(2, 1) && !signals.acknowledgements.is_reverted(2, 2));
 }
+
+/// Never responds and never times out, as a transport that waits for large frames.
+struct Silent;
+
+impl Transport for Silent {
+    fn call(&self, _: &Target, _: Frame, _: Duration) -> BoxFuture<'static, Result<Bytes, TransportError>> {
+        Box::pin(std::future::pending())
+    }
+
+    fn send_snapshot(
+        &self,
+        _: &Target,
+        _: Frame,
+        _: SnapshotFiles,
+        _: Duration,
+    ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
+        Box::pin(std::future::pending())
+    }
+}
+
+#[tokio::test]
+async fn a_heartbeat_ends_at_its_timeout_and_an_append_at_shutdown() {
+    let transport: Arc<dyn Transport> = Arc::new(Silent);
+    let signals = Arc::new(LeaderSignals::default());
+    let mut network = Network::new(
+        ShardId(1),
+        1,
+        &transport,
+        Arc::clone(&signals),
+        Duration::from_millis(10),
+    );
+    let heartbeats = network.new_heartbeat_client(2, &Member::default()).await;
+    assert!(matches!(
+        heartbeats.append(&request(5, None)).await,
+        Err(RPCError::Timeout(_))
+    ));
+
+    let replication = network.new_client(2, &Member::default()).await;
+    let mut append = Box::pin(replication.append(&request(5, Some(6))));
+    assert!(append.as_mut().now_or_never().is_none());
+    signals.stopping.send_replace(true);
+    assert!(matches!(append.await, Err(RPCError::Unreachable(_))));
+}
+
+#[test]
+fn a_heartbeat_waits_only_for_entries_that_its_leader_sent_and_that_were_not_refused() {
+    let barrier = crate::sync_barrier::SyncBarrier::default();
+    let waits_for =
+        |heartbeat: &AppendEntriesRequest<Types>| barrier.observe(heartbeat)?.last_log_id.map(|last| last.index);
+    let heartbeat = request(4, None);
+    assert_eq!(waits_for(&heartbeat), None);
+    assert_eq!(waits_for(&request(4, Some(5))), None);
+    assert_eq!(waits_for(&heartbeat), Some(5));
+    let from_next_leader = AppendEntriesRequest {
+        vote: Vote::new_committed(2, 3),
+        ..request(4, None)
+    };
+    assert_eq!(waits_for(&from_next_leader), None);
+    barrier.clear();
+    assert_eq!(waits_for(&heartbeat), None);
+}

@@ -6,7 +6,7 @@ use std::time::Duration;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_shard::{Settings, ShardHandle};
 
-use super::cluster::{Cluster, NODES, node_of, settings, until};
+use super::cluster::{Cluster, NODES, node_of, replica_of, settings, until};
 use crate::raft_support::{TIMEOUT, create_tenant};
 
 const SHARD: ShardId = ShardId(1);
@@ -141,5 +141,21 @@ async fn any_change_of_members_finishes_an_interrupted_one() {
     let leader = cluster.leader(SHARD);
     leader.remove_learners(BTreeSet::new(), TIMEOUT).await.unwrap();
     until("one voter is left", || leader.status().voters == [leader.replica()]).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_transfer_to_an_unreachable_target_costs_one_election() {
+    let (cluster, leader) = settled_leader().await;
+    let target = NODES.into_iter().find(|node| *node != node_of(&leader)).unwrap();
+    cluster.links.isolate(target, false);
+    let before = leader.status().term;
+    // The third replica may win the election instead, which counts as a transfer.
+    let _ = leader
+        .transfer_leader(replica_of(SHARD, target), Duration::from_secs(20))
+        .await;
+    cluster.write(SHARD, 2).await;
+    // Both may campaign. Repeated transfers would have cost about twenty terms.
+    assert!(cluster.leader(SHARD).status().term <= before + 4);
     cluster.stop().await;
 }
