@@ -7,15 +7,7 @@ scripts/setup.sh
 scripts/rocksdb.sh > /dev/null
 source scripts/env.sh
 
-if [ -z "${WAGGLE_OLD_BIN:-}" ]; then
-    release=${RELEASE:-$(tail -n 1 tests/compatibility/releases.txt)}
-    tree=$WAGGLE_CACHE/releases/$release
-    export WAGGLE_OLD_BIN=$tree/target/debug/waggle
-    if [ ! -x "$WAGGLE_OLD_BIN" ]; then
-        mkdir -p "$tree"
-        git archive "$release" | tar -x -C "$tree"
-        cargo build --locked --manifest-path "$tree/Cargo.toml" --target-dir "$tree/target" -p waggle
-    fi
-fi
+WAGGLE_OLD_BIN=${WAGGLE_OLD_BIN:-$(WAGGLE_PROFILE=dev scripts/build-release.sh "${RELEASE:-}")}
+export WAGGLE_OLD_BIN
 cargo build --workspace --features waggle-tests/tools --bin waggle --test rolling_upgrade
 cargo test --workspace --features waggle-tests/tools --test rolling_upgrade -- --nocapture

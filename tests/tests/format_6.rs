@@ -34,7 +34,7 @@ fn marks(lines: &Value) -> Vec<String> {
 }
 
 /// The page has a pinned trap of a branch, a rule for a folder, a copy for every repository, and the one open suggestion.
-async fn assert_whole(fixture: &Fixture, dev: &Dev, has_access: bool) -> Result<()> {
+pub(crate) async fn assert_whole(fixture: &Fixture, dev: &Dev, has_access: bool) -> Result<()> {
     format_5::assert_whole(fixture, dev, has_access).await?;
     let admin = fixture.person(dev, "admin_key")?;
     let page = admin

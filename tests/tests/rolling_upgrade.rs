@@ -42,6 +42,7 @@ async fn no_call_fails_and_replicas_stay_equal() -> Result<()> {
         anyhow::Ok(())
     };
     check(&cluster, "released binary").await?;
+    let released_format = cluster.admin("/api/admin/cluster").await?["format_version"].take();
     for node in 1..=3 {
         cluster.stop_node(node)?;
         cluster.start_node(node)?;
@@ -63,7 +64,10 @@ async fn no_call_fails_and_replicas_stay_equal() -> Result<()> {
     let finalized = cluster.post("/api/admin/cluster/finalize-upgrade", &json!({})).await?;
     let formats = &finalized["format_version"];
     assert_eq!(formats["after"], FormatRange::SUPPORTED.highest.0, "{finalized}");
-    assert_ne!(formats["before"], formats["after"]);
+    assert_eq!(
+        formats["before"], released_format,
+        "only finalising may raise the format"
+    );
     check(&cluster, "finalized").await?;
     site.run("invite b --as a").await?;
     site.run("share b *").await?;

@@ -59,3 +59,8 @@ fn format_5_with_supported_memories_erasure_records_and_a_peers_notices() {
 fn format_6_with_attributes_and_dismissals() {
     assert!(replay(include_bytes!("format-6.bin")) > 2_500);
 }
+
+#[test]
+fn format_7_with_facts_of_lines_speakers_prompt_links_and_imported_deletions() {
+    assert!(replay(include_bytes!("format-7.bin")) > 3_000);
+}

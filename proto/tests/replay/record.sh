@@ -29,7 +29,11 @@ else
     else
         grep -hvE '^mod (lists|search);' $random/removals.rs "$here/digest.rs" "$here/record_histories.rs" "$here/record_attributes.rs"
     fi > proto/tests/record/removals.rs
-    LOG=$here/format-$1.bin exec cargo test --workspace --test record removals:: -- --test-threads 1
+    if [ "$1" -ge 7 ]; then
+        echo 'mod lines;' >> proto/tests/record/main.rs
+        grep -hv '^use super::convergence' $random/lines.rs "$here/record_lines.rs" > proto/tests/record/lines.rs
+    fi
+    LOG=$here/format-$1.bin exec cargo test --workspace --test record -- lines:: removals:: --test-threads 1
 fi
 program=$(cargo rustc -p waggle-proto --test record --message-format json-render-diagnostics -- --cfg "format=\"$1\"" -A warnings |
     sed -n 's/.*"executable":"\([^"]*\)".*/\1/p')

@@ -1,0 +1,103 @@
+//! What the release of format 7 wrote (tests/fixtures/format_7.py) opens whole: a data directory, backups and a continuous archive.
+
+use anyhow::{Context as _, Result};
+use serde_json::{Value, json};
+use waggle_tests::server::Dev;
+use waggle_tests::site::Site;
+
+use crate::fixture::Fixture;
+use crate::format_6;
+
+async fn search(site: &Site, project: &str, query: &str) -> Result<String> {
+    let found = site
+        .tool("query_graph", json!({"query": query, "project": project}))
+        .await?;
+    Ok(found.to_string())
+}
+
+/// The lists and the projects' descriptions are compared with the release's. This adds what only a search shows.
+async fn assert_whole(fixture: &Fixture, dev: &Dev, has_access: bool) -> Result<()> {
+    format_6::assert_whole(fixture, dev, has_access).await?;
+    let admin = fixture.person(dev, "admin_key")?;
+
+    let sections = search(&admin, "handbook", "holiday, manager, sabbatical").await?;
+    assert!(
+        sections.contains("25 days") && sections.contains("before nine"),
+        "{sections}"
+    );
+    assert!(
+        !sections.contains("three months") && !sections.contains("before ten"),
+        "{sections}"
+    );
+
+    // The turn is still stored, and only its deleted passage is hidden.
+    assert!(admin.export().await?.contains("I live in Zanzibar"));
+    let chat = search(&admin, "sales", "Where do I live, and which tea do I prefer?").await?;
+    assert!(chat.contains("green tea") && !chat.contains("Zanzibar"), "{chat}");
+
+    let meeting = search(&admin, "sales", "Who uses Redis or Postgres?").await?;
+    for said in ["Ada:\u{2002}I use Redis", "Ben:\u{2002}I use Postgres"] {
+        assert!(meeting.contains(said), "{said}: {meeting}");
+    }
+    Ok(())
+}
+
+fn state_and_rules(shown: &Value) -> [&Value; 2] {
+    let peer = &shown["peers"][0];
+    [&peer["state"], &peer["feeds"][0]["rules"]]
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn released_data_opens_whole_with_the_terms_of_its_links() -> Result<()> {
+    let fixture = Fixture::unpack("format-7")?;
+    let dev = fixture.start("data")?;
+    assert_whole(&fixture, &dev, true).await?;
+    let site = Site::of(&dev.ready)?;
+    for peer in ["lyon", "oslo"] {
+        let released = state_and_rules(&fixture.recorded["sites"][peer]);
+        assert!(released[1][0].is_object(), "{released:?}");
+        assert_eq!(state_and_rules(&site.run(&format!("show {peer}")).await?), released);
+    }
+    dev.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_released_backup_and_a_released_archive_restore_whole() -> Result<()> {
+    for (location, has_access) in [("backups", false), ("archive", true)] {
+        let fixture = Fixture::unpack("format-7")?;
+        let dev = fixture.restore(&format!("--from {location}"))?;
+        assert_whole(&fixture, &dev, has_access).await?;
+        dev.stop()?;
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_earlier_moment_keeps_the_later_erasure() -> Result<()> {
+    let fixture = Fixture::unpack("format-7")?;
+    let moment = fixture.recorded["moment"].as_str().context("moment")?;
+    let dev = fixture.restore(&format!("--from archive --at {moment}"))?;
+    fixture.assert_rolled_back(&dev).await?;
+    dev.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn importing_the_released_folder_again_keeps_the_deletion_and_the_edit() -> Result<()> {
+    let fixture = Fixture::unpack("format-7")?;
+    let dev = fixture.start("data")?;
+    let done = tokio::process::Command::new(waggle_tests::workspace::binary()?)
+        .args(["import", "--documents", "--project", "handbook", "wiki"])
+        .env_clear()
+        .env("HOME", fixture.folder.path())
+        .env("WAGGLE_URL", dev.ready["mcp_url"].as_str().context("mcp_url")?)
+        .env(
+            "WAGGLE_KEY",
+            fixture.recorded["admin_key"].as_str().context("admin_key")?,
+        )
+        .current_dir(&fixture.folder)
+        .output()
+        .await?;
+    assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
+    assert_whole(&fixture, &dev, true).await?;
+    dev.stop()
+}
