@@ -67,7 +67,7 @@ const ATTEMPTS_MAX: usize = 40;
 /// During this many initial attempts, a bounded read that finds a replica unavailable (503) is retried.
 const REPLICAS_TRIED_MAX: usize = 3;
 /// During this many initial attempts, a leader hint is followed without backoff. Needing more means that the hints contradict
-/// each other.
+/// each other, so later ones are ignored.
 const HINTS_MAX: usize = 6;
 /// Timeout for a request that a node serves from local state, such as reading a key from its own replica.
 const REPLICA_TIMEOUT: Duration = Duration::from_secs(1);
@@ -205,7 +205,8 @@ impl Cluster {
         // Once an attempt has an unknown outcome, no later failure proves that the call was not executed.
         let mut maybe_executed = false;
         let mut last_reason = String::new();
-        // Set when a replica fails a read with 503, for example on corrupt data. Another replica may have an intact copy.
+        // Set when an arbitrarily chosen replica fails a read with 503, for example on corrupt data. Another replica may have an
+        // intact copy.
         let mut replica_unavailable = false;
         let mut recall = call
             .is_recall
@@ -216,6 +217,8 @@ impl Cluster {
                 let node = recall.choose(|| self.responsive_voters(&placement, shard), Instant::now())?;
                 Some((node, self.nodes.get(node)?))
             });
+            // Two kinds of attempt bypass the leader: a recall that the load balancer gave to a replica, and a read that accepts
+            // bounded staleness.
             let is_balanced = balanced.is_some();
             let to_any_replica =
                 is_balanced || call.bounded && (attempt == 0 || (replica_unavailable && attempt < REPLICAS_TRIED_MAX));
@@ -248,6 +251,7 @@ impl Cluster {
                 request_id: call.request_id.clone(),
                 arguments_fingerprint: call.fingerprint,
                 permissions: caller.permissions.as_ref().map(Into::into),
+                // Lets a follower serve a linearizable read. A bounded read needs no flag: its own arguments allow a follower.
                 any_replica: is_balanced,
                 viewer: Some(caller.viewer()),
                 is_agent: call.is_agent,
@@ -314,6 +318,7 @@ impl Cluster {
                 RetryDecision::Fail(fault) | RetryDecision::FailNotExecuted(fault) if to_any_replica => {
                     replica_unavailable |= fault.status == 503;
                 }
+                // The leader could not serve a read that accepts staleness, so the next attempt may find a replica that can.
                 RetryDecision::Fail(fault) if call.bounded && attempt < REPLICAS_TRIED_MAX && fault.status == 503 => {}
                 // An earlier attempt may have applied the write, so report an unknown outcome instead of this error.
                 RetryDecision::FailNotExecuted(_) if call.writes && maybe_executed => break,

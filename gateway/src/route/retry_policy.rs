@@ -4,6 +4,8 @@
 //! decides: `Rejected` and `Halted` fail the call, `Unknown` is retried, and `NotExecuted` is retried unless the node asks for
 //! a long wait. Other errors are classified by their gRPC code. An attempt counts as not executed only if the error shows that;
 //! a broken connection or a timeout leaves its outcome unknown.
+//!
+//! The retry loop in `route.rs` knows the operation, and may still give a failed read to another replica.
 
 use std::time::Duration;
 
@@ -26,9 +28,10 @@ const PAUSE_MAX: Duration = Duration::from_millis(500);
 /// If a node asks for a longer wait than this, for example with a full disk, the gateway does not retry. It passes the delay on
 /// to the caller.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(5);
+
 /// What to do after a failed attempt.
 pub(super) enum RetryDecision {
-    /// The error is not retryable.
+    /// Repeating the attempt on this node would fail again.
     Fail(Fault),
     /// The node did not execute this attempt, and the caller should retry later. An earlier attempt may have been executed.
     FailNotExecuted(Fault),
@@ -98,6 +101,7 @@ pub(super) fn classify(status: &Status) -> RetryDecision {
 }
 
 fn classify_detail(detail: &ErrorDetail) -> RetryDecision {
+    // The node's delay is capped, because the next attempt may go to another node.
     let pause = Duration::from_millis(detail.retry_after_ms).min(PAUSE_MAX);
     match detail.family() {
         Family::NotExecuted if detail.retry_after_ms > RETRY_AFTER_MAX.as_millis() as u64 => {

@@ -4,7 +4,7 @@
 //! Dormancy only stops timers: Raft's own rules still apply to every vote, append and read. Leases expire while the timers are
 //! stopped, which has two consequences. A leader that wakes must reach a quorum before its first proposal. A dormant follower
 //! refuses vote requests itself while the leader's node is alive, as its lease would make it do if heartbeats were arriving.
-//! Refusing a vote is always safe.
+//! Refusing a vote is always safe. A lease lasts as long as the longest election timeout.
 
 mod candidacy;
 mod leader_liveness;
@@ -131,7 +131,7 @@ impl Dormancy {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        // Each change is a single assignment, so the state is consistent even if the lock is poisoned.
+        // Every field is valid by itself, so the state stays usable even if the lock is poisoned.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

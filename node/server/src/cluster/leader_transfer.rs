@@ -24,8 +24,8 @@ use super::leading::is_responsive;
 use crate::engine::Engine;
 use crate::error::CallError;
 
-/// How long the leader waits for the target to prepare. After that, the target finishes loading its indexes as the leader. It is
-/// short enough for the transfer to fit into a node's shutdown timeout, and into the deadline of an operator's call.
+/// The longest that the leader waits for the target to prepare, except at shutdown, which has its own timeout. After that, the
+/// target finishes loading its indexes as the leader. It is short enough to fit into the deadline of an operator's call.
 pub(crate) const PREPARE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum number of indexes that the target preloads. The most recently used ones are chosen.
 const INDEXES_MAX: usize = 16;

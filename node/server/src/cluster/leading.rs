@@ -210,6 +210,7 @@ pub(crate) async fn shed_leadership(engine: &Arc<Engine>, placement: &Placement,
     let is_disk_stalled = leader_eligibility::is_disk_stalled(engine);
     let mut targets = TransferTargets::new(engine, placement);
     let mut transfers: Vec<(ShardHandle, u64)> = Vec::new();
+    // The transfers share one deadline, so a single urgent transfer makes all of them skip the preparation.
     let mut is_urgent = is_disk_stalled;
     for handle in engine.shards.handles().into_iter().filter(ShardHandle::leads) {
         if transfers.len() >= limit {

@@ -109,6 +109,7 @@ impl ShardHandle {
     }
 
     /// Checks whether a majority responds to this leader, and suspends or resumes its appends accordingly. Call it once per watchdog pass.
+    /// Without a suspension, its appends would keep renewing the followers' leases, and so block an election.
     ///
     /// The result also flags the leader's later messages. A follower that still receives them could not otherwise know that the
     /// majority may have elected another leader.
