@@ -382,10 +382,11 @@ pub(crate) fn power_cutter(binary: &Path) -> PathBuf {
 }
 
 pub fn http(longest: Duration) -> Result<reqwest::Client> {
-    // An error means that somebody was first.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    waggle_config::certificates::install_provider();
     reqwest::Client::builder()
         .no_proxy()
+        // All is plain HTTP, so the system's certificates need not be read.
+        .tls_certs_only([])
         .tcp_nodelay(true)
         .timeout(longest)
         .build()

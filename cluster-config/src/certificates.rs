@@ -195,16 +195,26 @@ pub fn files(dir: &Path, subject: Subject) -> TlsFiles {
     }
 }
 
+/// The only TLS provider of this program.
+#[doc(hidden)]
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange, but QUIC and tokens use it too"
+)]
+pub fn ring_provider() -> CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}
+
 /// Makes ring the default TLS provider, which HTTPS clients use with TLS 1.2 and 1.3. Call it first of all; a second call
 /// changes nothing.
 pub fn install_provider() {
     // Err: somebody was first, which only a test binary can arrange.
-    drop(rustls::crypto::ring::default_provider().install_default());
+    drop(ring_provider().install_default());
 }
 
 /// For connections inside a cluster: TLS 1.3 only.
 pub(crate) fn provider() -> CryptoProvider {
-    let mut provider = rustls::crypto::ring::default_provider();
+    let mut provider = ring_provider();
     provider
         .cipher_suites
         .retain(|suite| suite.version().version == rustls::ProtocolVersion::TLSv1_3);

@@ -23,6 +23,11 @@ pub use waggle_launcher as server;
 
 /// reqwest is built without a TLS provider of its own and wants one even for plain http.
 pub fn install_tls_provider() {
-    // An error means that another test of this process was first.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    waggle_config::certificates::install_provider();
+}
+
+/// For plain HTTP on loopback. It trusts no certificate, because reading the system's takes longer than most requests.
+pub fn http_builder() -> reqwest::ClientBuilder {
+    install_tls_provider();
+    reqwest::Client::builder().no_proxy().tls_certs_only([])
 }

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use rustls::ServerConfig;
-use rustls::crypto::ring::default_provider;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::server::{ClientHello, ResolvesServerCert};
@@ -15,7 +14,7 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 use waggle_domain::base::time::Millis;
 
-use super::{CertificateError, certificates_in, life, parse, read, read_key};
+use super::{CertificateError, certificates_in, life, parse, read, read_key, ring_provider};
 use crate::checked::access::HttpsConfig;
 use crate::runtime::clock::Clock;
 
@@ -44,7 +43,7 @@ impl HttpsCertificate {
     /// TLS 1.2 and 1.3, with HTTP/2 and HTTP/1.1.
     pub fn server_config(self: &Arc<Self>) -> Result<Arc<ServerConfig>, rustls::Error> {
         let resolver: Arc<Self> = Arc::clone(self);
-        let mut config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
+        let mut config = ServerConfig::builder_with_provider(Arc::new(ring_provider()))
             .with_safe_default_protocol_versions()?
             .with_no_client_auth()
             .with_cert_resolver(resolver);
@@ -133,7 +132,7 @@ fn read_pair(files: &HttpsConfig, now: Millis) -> Result<Loaded, CertificateErro
     })?;
     let key = PrivateKeyDer::from_pem_slice(without_bom(&key_pem).as_bytes())
         .map_err(|error| bad_key(format!("no unencrypted private key in PEM form: {error}")))?;
-    let pair = CertifiedKey::from_der(chain, key, &default_provider()).map_err(|error| match error {
+    let pair = CertifiedKey::from_der(chain, key, &ring_provider()).map_err(|error| match error {
         rustls::Error::InconsistentKeys(_) => CertificateError::OtherKey {
             key: files.key.clone(),
             certificate: path.clone(),

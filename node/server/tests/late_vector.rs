@@ -20,7 +20,7 @@ async fn the_nearest_memory_is_found_by_keywords_and_the_reply_says_so() {
     };
     options.embedding.url = format!("http://{}/v1", silent.local_addr().unwrap());
     options.embedding.model = "silent".to_owned();
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    waggle_config::certificates::install_provider();
     let hosted = Hosted::start_with(Arc::new(System::new()), options).await;
     let store = async |content: &str, lists_nearest| {
         let request = StoreMemoryRequest {

@@ -26,7 +26,7 @@ async fn a_stop_does_not_wait_for_texts_that_are_being_embedded() {
     options.embedding.url = format!("http://{}/v1", endpoint.local_addr().unwrap());
     options.embedding.model = "silent".to_owned();
     options.embedding.timeout = Duration::from_secs(600);
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    waggle_config::certificates::install_provider();
     let hosted = Hosted::start_with(Arc::new(System::new()), options).await;
     let mut memory = MemoryServiceClient::new(hosted.channel.clone());
     let request = ObserveRequest {

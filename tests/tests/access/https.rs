@@ -100,7 +100,8 @@ async fn the_certificate_is_reloaded_and_the_admin_listener_needs_a_credential()
 /// A proxy that speaks TLS 1.2 only, in front of the server at `url`. It ends with the returned set.
 async fn tls12_proxy(certificate: &Certificate, url: &str) -> Result<(String, JoinSet<()>)> {
     let key = PrivateKeyDer::Pkcs8(certificate.signing_key.serialize_der().into());
-    let config = rustls::ServerConfig::builder_with_protocol_versions(&[&rustls::version::TLS12])
+    let config = rustls::ServerConfig::builder_with_provider(Arc::new(waggle_config::certificates::ring_provider()))
+        .with_protocol_versions(&[&rustls::version::TLS12])?
         .with_no_client_auth()
         .with_single_cert(vec![certificate.cert.der().clone()], key)?;
     let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(config));
