@@ -5,6 +5,9 @@
 //!
 //! `rpc` serves calls, `guards` admit writes, and `jobs` run in the background. All three use `engine`, which uses none of them.
 
+// The compiler computes a future's layout recursively, and openraft's futures inside ours nest deeper than the default allows.
+#![recursion_limit = "256"]
+
 mod admission;
 mod backup;
 mod call;
