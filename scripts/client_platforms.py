@@ -2,23 +2,27 @@
 
 With --server, each client connects to a real gateway, records, spools through an outage and recalls.
 Without it, the archive for this system is installed from a stand-in for the gateway, to which its hooks then deliver.
+With --program, the same is done with an archive of that program, which may be a debug build.
 """
 
 import argparse
 import hashlib
 import json
 import platform
+import shlex
 import shutil
 import struct
 import subprocess
 import sys
 import tempfile
 import traceback
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import launcher
 from client_laptop import AGENTS, Agent, Laptop, expect, laptop_for
-from client_package import archive_name, program_name
+from client_package import archive_name, program_name, write_archive
 from client_site import page_command, serve
 
 PROGRAM_BYTES_MAX = 20_000_000
@@ -147,30 +151,55 @@ def smoke_test(laptop: Laptop, archives: Path) -> None:
         check_disconnect(laptop)
 
 
+@contextmanager
+def reporting_laptop(target: str, root: Path) -> Iterator[Laptop]:
+    """Shows its last commands after a failure."""
+    with laptop_for(target, root) as laptop:
+        try:
+            yield laptop
+        except Exception:
+            print(*laptop.log[-4:], sep="\n", file=sys.stderr)
+            raise
+
+
 def check(target: str, archives: Path, server: Path | None, root: Path) -> str:
     """Returns what was tested."""
     program = unpack_and_check(archives, target, root / "archive")
     size = f"{program.stat().st_size / 1e6:.1f} MB"
     if "apple" in target and platform.system() != "Darwin":
         return f"{size}, Mach-O, not run"
-    with laptop_for(target, root) as laptop:
-        try:
-            if server:
-                roll_out(laptop, program, server, root)
-            else:
-                smoke_test(laptop, archives)
-        except Exception:
-            print(*laptop.log[-4:], sep="\n", file=sys.stderr)
-            raise
+    with reporting_laptop(target, root) as laptop:
+        if server:
+            roll_out(laptop, program, server, root)
+        else:
+            smoke_test(laptop, archives)
         return f"{size}, run {f'under {laptop.emulator[0]}' if laptop.emulator else 'natively'}"
+
+
+def check_program(program: Path, root: Path) -> None:
+    processor = platform.machine().replace("arm64", "aarch64")
+    target = f"{processor}-{'apple-darwin' if platform.system() == 'Darwin' else 'unknown-linux-musl'}"
+    archives = root / "archives"
+    archives.mkdir()
+    # A debug build is too large to be packed and unpacked in every run, so the archive has a script that starts it.
+    write_archive(target, {"waggle": f'#!/bin/sh\nexec {shlex.quote(str(program.resolve()))} "$@"\n'.encode()}, archives)
+    with reporting_laptop(target, root) as laptop:
+        smoke_test(laptop, archives)
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--server", type=Path)
-    parser.add_argument("archives", type=Path)
-    parser.add_argument("targets", nargs="+")
+    parser.add_argument("--program", type=Path)
+    parser.add_argument("archives", type=Path, nargs="?")
+    parser.add_argument("targets", nargs="*")
     args = parser.parse_args()
+    if args.program:
+        with tempfile.TemporaryDirectory() as root:
+            check_program(args.program, Path(root).resolve())
+        return 0
+    if not args.targets:
+        parser.error("name a folder of archives and their targets, or --program")
     failed = 0
     for target in args.targets:
         with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as root:

@@ -1,6 +1,7 @@
 """A stand-in for the gateway on loopback, for tests of the installers and for systems on which the server does not run."""
 
 import html
+import json
 import re
 import ssl
 import threading
@@ -59,7 +60,9 @@ class Handler(BaseHTTPRequestHandler):
             self.respond(502)
         elif self.path.startswith("/api/transcripts/handoff"):
             self.server.handoffs.append(body.decode())
-            self.respond(200, b"{}")
+            # A hook keeps its messages until a report says that they are stored.
+            report = {"transcript_records_written": len(json.loads(body)["messages"])}
+            self.respond(200, json.dumps(report).encode())
         else:
             self.respond(404)
 

@@ -10,6 +10,8 @@ set -euo pipefail
 source "$(dirname "$0")/env.sh"
 # shellcheck source=scripts/steps.sh
 source "$(dirname "$0")/steps.sh"
+# It is a shell script, which Cargo cannot start on Windows, and it changes only the dev profile.
+unset RUSTC_WORKSPACE_WRAPPER
 out=${OUT:-$CARGO_TARGET_DIR/client-archives}
 mkdir -p "$out"
 out=$(cd "$out" && pwd)

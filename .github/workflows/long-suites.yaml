@@ -36,19 +36,4 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with: { persist-credentials: false, fetch-depth: 0 }
-      - name: Install the toolchain that Cargo.toml names, and micromamba
-        run: |
-          rustup default "$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)"
-          "$CONDA/bin/conda" create -y -q -p "$RUNNER_TEMP/micromamba" --override-channels -c conda-forge micromamba
-          sudo ln -s "$RUNNER_TEMP/micromamba/bin/micromamba" /usr/local/bin/
-      - name: Allow the user namespace in which some suites confine other programs
-        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      - if: matrix.target == 'fuzz'
-        run: scripts/cargo-tool.sh cargo-fuzz
-      - name: Build the program that the suites start
-        run: |
-          scripts/setup.sh --tests
-          scripts/rocksdb.sh
-          source scripts/env.sh
-          cargo build --locked --workspace --bins
-      - run: make "$TARGET"
+      - run: scripts/ci/long-suite.sh "$TARGET"

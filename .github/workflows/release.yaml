@@ -1,5 +1,5 @@
-# Publishes the tarball, the .deb and the image, for x86-64 and ARM, and the client's archives,
-# when a tag such as v1.2.3 is pushed. Started by hand or by the schedule, it is a trial that builds all and publishes nothing.
+# Publishes a release when a tag such as v1.2.3 is pushed: docs/develop/releasing.md. Started by hand or by the schedule, it is a trial
+# that builds all and publishes nothing. Each job runs one script, and only moves files to and from it.
 name: release
 on:
   push:
@@ -8,6 +8,10 @@ on:
   schedule:
     - cron: "23 3 1 * *"
 permissions: {}
+env:
+  RELEASE_TAG: ${{ github.event_name == 'push' && github.ref_name || '' }}
+defaults:
+  run: { shell: bash }
 
 jobs:
   test:
@@ -17,51 +21,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with: { persist-credentials: false, fetch-depth: 0 }
-      - name: Install the toolchain that Cargo.toml names
-        run: rustup default "$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)"
-      - run: CHROMIUM=$(command -v google-chrome) .ci/run
-      - run: make semver
-
-  build:
-    needs: client
-    strategy:
-      matrix:
-        include:
-          - { runner: ubuntu-24.04, arch: amd64 }
-          - { runner: ubuntu-24.04-arm, arch: arm64 }
-    runs-on: ${{ matrix.runner }}
-    permissions: { contents: read, packages: write }
-    steps:
-      - uses: actions/checkout@v7
-        with: { persist-credentials: false }
-      - uses: actions/download-artifact@v8
-        with: { path: client-archives, pattern: "*-*-*", merge-multiple: true }
-      - run: cd client-archives && sha256sum waggle-client-* > SHA256SUMS
-      - name: Build the packages in Debian, whose glibc is the oldest that they support
-        run: |
-          docker build -f deploy/Containerfile --build-arg WAGGLE_COMMIT="$GITHUB_SHA" --target build -t build .
-          docker run --rm -e CLIENT_ARCHIVES=/src/client-archives -v "$RUNNER_TEMP/packages:/packages" \
-            build /src/scripts/package.sh /waggle /packages
-      - name: Build and start the image
-        run: |
-          docker build -f deploy/Containerfile --build-arg WAGGLE_COMMIT="$GITHUB_SHA" -t waggle .
-          docker run --rm waggle --version
-          docker run --rm --entrypoint test waggle -s /usr/local/share/waggle/downloads/SHA256SUMS
-      - name: Push the image
-        if: github.event_name == 'push'
-        env:
-          ARCH: ${{ matrix.arch }}
-          TOKEN: ${{ github.token }}
-        run: |
-          TAG=ghcr.io/${GITHUB_REPOSITORY,,}:$GITHUB_REF_NAME-$ARCH
-          docker tag waggle "$TAG"
-          test "$(docker run --rm "$TAG" --version | cut -d ' ' -f 2)" = "${GITHUB_REF_NAME#v}"
-          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
-          docker push "$TAG"
-      - uses: actions/upload-artifact@v7
-        with:
-          name: ${{ matrix.arch }}
-          path: ${{ runner.temp }}/packages/waggle*
+      - run: scripts/ci/test.sh
 
   client:
     needs: test
@@ -77,53 +37,130 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 60
     permissions: { contents: read }
-    defaults:
-      run: { shell: bash }
     env:
-      TARGETS: ${{ matrix.target }}
+      TARGET: ${{ matrix.target }}
       PYTHON: python
-      PYTHONUTF8: "1"
     steps:
       - uses: actions/checkout@v7
         with: { persist-credentials: false }
       - uses: actions/setup-python@v6
         with: { python-version: "3.12" }
-      - name: Install the toolchain that Cargo.toml names
-        run: |
-          rustup default "$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)"
-          rustup target add "$TARGETS"
-      - run: OUT=archives scripts/dist-client.sh
-      - name: Install the client as the root page says, update it while it runs, and run its hooks
-        run: python scripts/client_platforms.py archives "$TARGETS"
+      - run: scripts/ci/client.sh "$TARGET" out
       - uses: actions/upload-artifact@v7
         with:
-          name: ${{ matrix.target }}
-          path: archives/waggle-client-*
+          name: client-${{ matrix.target }}
+          path: out/waggle-client-*
           if-no-files-found: error
 
-  publish:
-    needs: [build, client]
-    runs-on: ubuntu-24.04
-    permissions: { contents: write, packages: write }
+  # It waits for the clients, whose archives it carries, but a failed one does not stop it. Every later job needs such a condition too,
+  # because by default a job is skipped if any job before it has failed.
+  server:
+    needs: [test, client]
+    if: ${{ !cancelled() && needs.test.result == 'success' }}
+    strategy:
+      matrix:
+        include:
+          - { runner: ubuntu-24.04, arch: amd64 }
+          - { runner: ubuntu-24.04-arm, arch: arm64 }
+    runs-on: ${{ matrix.runner }}
+    # Its glibc is the oldest that the packages support.
+    container: rust:1.95-bookworm
+    timeout-minutes: 180
+    permissions: { contents: read }
     env:
-      GH_TOKEN: ${{ github.token }}
+      WAGGLE_COMMIT: ${{ github.sha }}
     steps:
       - uses: actions/checkout@v7
         with: { persist-credentials: false }
       - uses: actions/download-artifact@v8
-        with: { path: packages, merge-multiple: true }
-      - name: Write the checksums and the notes
-        run: |
-          (cd packages && sha256sum waggle* > SHA256SUMS)
-          awk '/^## / { section++; next } section == 1' CHANGELOG.md > notes.md
-          cat packages/SHA256SUMS notes.md
-      - name: Join the images under the version, and create the release
-        if: github.event_name == 'push'
-        run: |
-          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
-          IMAGE=ghcr.io/${GITHUB_REPOSITORY,,}
-          docker buildx imagetools create --tag "$IMAGE:${GITHUB_REF_NAME#v}" "$IMAGE:$GITHUB_REF_NAME"-{amd64,arm64}
-          prerelease=false
-          if [[ $GITHUB_REF_NAME == *-* ]]; then prerelease=true; fi
-          gh release create "$GITHUB_REF_NAME" --verify-tag --prerelease="$prerelease" --notes-file notes.md \
-            packages/* scripts/install-release.sh
+        with: { path: client-archives, pattern: "client-*", merge-multiple: true }
+      - run: scripts/ci/server.sh client-archives out
+      - uses: actions/upload-artifact@v7
+        with:
+          name: server-${{ matrix.arch }}
+          path: out/waggle*
+          if-no-files-found: error
+
+  image:
+    needs: server
+    if: ${{ !cancelled() && needs.server.result == 'success' }}
+    strategy:
+      matrix:
+        include:
+          - { runner: ubuntu-24.04, arch: amd64 }
+          - { runner: ubuntu-24.04-arm, arch: arm64 }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 30
+    permissions: { contents: read, packages: write }
+    steps:
+      - uses: actions/checkout@v7
+        with: { persist-credentials: false }
+      - uses: actions/download-artifact@v8
+        with: { path: server, name: "server-${{ matrix.arch }}" }
+      - run: scripts/ci/image.sh server
+        env:
+          IMAGE_USERNAME: ${{ github.actor }}
+          IMAGE_PASSWORD: ${{ github.event_name == 'push' && github.token || '' }}
+
+  packages:
+    needs: server
+    if: ${{ !cancelled() && needs.server.result == 'success' }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions: { contents: read }
+    steps:
+      - uses: actions/checkout@v7
+        with: { persist-credentials: false }
+      - uses: actions/download-artifact@v8
+        with: { path: server, name: server-amd64 }
+      - run: scripts/ci/packages.sh server out
+      - uses: actions/upload-artifact@v7
+        with:
+          name: packages
+          path: out/waggle*
+          if-no-files-found: error
+
+  # It needs the image too, because the chart names it.
+  publish:
+    needs: [image, packages]
+    if: ${{ !cancelled() && needs.image.result == 'success' && needs.packages.result == 'success' }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions: { contents: write }
+    steps:
+      - uses: actions/checkout@v7
+        with: { persist-credentials: false }
+      - uses: actions/download-artifact@v8
+        with: { path: out, merge-multiple: true }
+      - run: scripts/ci/publish.sh out
+        env:
+          GH_TOKEN: ${{ github.token }}
+
+  registry:
+    needs: publish
+    if: ${{ !cancelled() && needs.publish.result == 'success' }}
+    strategy:
+      fail-fast: false
+      matrix:
+        registry: [image, pypi, npm, helm]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions: { contents: read, packages: write }
+    steps:
+      - uses: actions/checkout@v7
+        with: { persist-credentials: false }
+      - uses: actions/download-artifact@v8
+        with: { path: out, name: packages }
+      # Each upload sees only its own credential.
+      - run: scripts/ci/registry.sh "$REGISTRY" out
+        env:
+          REGISTRY: ${{ matrix.registry }}
+          IMAGE_USERNAME: ${{ github.actor }}
+          IMAGE_PASSWORD: ${{ matrix.registry == 'image' && github.token || '' }}
+          PYPI_URL: ${{ vars.PYPI_URL }}
+          PYPI_TOKEN: ${{ matrix.registry == 'pypi' && secrets.PYPI_TOKEN || '' }}
+          NPM_URL: ${{ vars.NPM_URL }}
+          NPM_TOKEN: ${{ matrix.registry == 'npm' && secrets.NPM_TOKEN || '' }}
+          HELM_URL: ${{ vars.HELM_URL }}
+          HELM_USERNAME: ${{ vars.HELM_USERNAME }}
+          HELM_PASSWORD: ${{ matrix.registry == 'helm' && secrets.HELM_PASSWORD || '' }}
