@@ -70,6 +70,11 @@ waggle_rocksdb_dir() {
     echo "$WAGGLE_CACHE/rocksdb/${version//+/_}-$(printf '%s' "$flags" | waggle_sha256 | cut -c1-12)"
 }
 
+# this machine's Rust target, as Cargo's environment variables spell it
+waggle_host_in_capitals() {
+    rustc -vV | sed -n 's/^host: //p' | tr 'a-z-' 'A-Z_'
+}
+
 waggle_sha256() {
     if command -v sha256sum > /dev/null; then sha256sum; else shasum -a 256; fi
 }
@@ -118,7 +123,7 @@ if [ -n "${RUSTFLAGS:-}" ]; then
     # cargo ignores the per-target flags when RUSTFLAGS is set.
     [[ $RUSTFLAGS == *"$waggle_flags"* ]] || export RUSTFLAGS="$RUSTFLAGS $waggle_flags"
 elif command -v rustc > /dev/null; then
-    export "CARGO_TARGET_$(rustc -vV | sed -n 's/^host: //p' | tr 'a-z-' 'A-Z_')_RUSTFLAGS=$waggle_flags"
+    export "CARGO_TARGET_$(waggle_host_in_capitals)_RUSTFLAGS=$waggle_flags"
 fi
 unset waggle_flags
 

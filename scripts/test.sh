@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# usage: [TEST_LONG=1] [TEST_STEPS="format lint clippy deny tests docs compatibility mcp studio"] scripts/test.sh
+# usage: [TEST_LONG=1] [TEST_STEPS="format lint clippy deny tests docs compatibility client mcp studio"] scripts/test.sh
 # Everything that must be green before a change lands, from set-up to real MCP clients against a real server. Goes on
 # after a failure, so that one run shows all of them; only what cannot work without the failed step is left out.
 # docs/develop/testing.md says what each step is for.
@@ -9,7 +9,7 @@ source "$(dirname "$0")/steps.sh"
 cd "$WAGGLE_ROOT"
 export RUST_LIB_BACKTRACE=0 # an error says where it comes from in words; panics keep their traces
 
-all="format lint clippy deny tests docs compatibility mcp studio"
+all="format lint clippy deny tests docs compatibility client mcp studio"
 wanted=${TEST_STEPS:-$all}
 wants() { [[ " $wanted " == *" $1 "* ]]; }
 # A change of dependencies belongs into Cargo.lock; where nobody looks, it must not happen by itself.
@@ -24,6 +24,7 @@ selected="not ($long_tests)"
 [ -n "${TEST_LONG:-}" ] && selected=$long_tests
 test_log=$(mktemp)
 trap 'rm -f "$test_log"' EXIT
+export TEST_CPU_LOG=${TEST_CPU_LOG:-$CARGO_TARGET_DIR/test-cpu.tsv}
 
 # Tests that are ignored, or that return early on this processor.
 list_tests_not_run() {
@@ -36,11 +37,10 @@ list_tests_not_run() {
     done
 }
 
-list_slowest_tests() {
-    [ -s "$test_log" ] || return 0
-    printf '\nThe slowest tests:\n'
-    sed -nE 's/^ *(PASS|FAIL) \[ *([0-9]+)\.[0-9]+s\] (\([ 0-9]+\/[0-9]+\) )?/\2 /p' "$test_log" | sort -k2 -u | sort -rn |
-        awk 'NR <= 10 { printf "  %4d s  %s %s\n", $1, $2, $3 }'
+list_dearest_tests() {
+    [ -s "$test_log" ] && [ -s "$TEST_CPU_LOG" ] || return 0
+    printf '\nThe tests that took the most CPU time, with their servers (%s has all):\n' "$TEST_CPU_LOG"
+    sort -rn "$TEST_CPU_LOG" | awk 'NR <= 20 { printf "  %4d s  %s %s\n", $1, $2, $3 }'
 }
 
 finish() {
@@ -50,7 +50,7 @@ finish() {
     done
     wants tests && list_tests_not_run
     skip_step "long suites" "each has its make target: $(sed -nE 's/^(test-[a-z0-9-]+|semver|fuzz|kills|chaos):.*/\1/p' Makefile | xargs)"
-    list_slowest_tests
+    list_dearest_tests
     steps_summary
     local code=$?
     # A build machine may keep only the end of the output.
@@ -59,7 +59,9 @@ finish() {
 }
 
 run_nextest() {
-    bounded 3600 cargo nextest run ${locked[@]+"${locked[@]}"} --workspace --profile "$1" --status-level pass -E "$selected" 2>&1 | tee "$test_log"
+    : > "$TEST_CPU_LOG"
+    bounded 3600 env "CARGO_TARGET_$(waggle_host_in_capitals)_RUNNER=scripts/timed-test.sh" \
+        cargo nextest run ${locked[@]+"${locked[@]}"} --workspace --profile "$1" --status-level pass -E "$selected" 2>&1 | tee "$test_log"
 }
 
 abandon() {
@@ -103,11 +105,11 @@ studio_and_typescript() {
 
 lane checks_and_downloads
 built=
-if wants tests || wants docs || wants compatibility || wants mcp || wants studio; then
+if wants tests || wants docs || wants compatibility || wants client || wants mcp || wants studio; then
     # The tests of processes need the binary. With the tests in one go, because cargo chooses features of dependencies by
     # what it builds, and would build them twice.
     what=(-p waggle)
-    wants tests || wants docs && what=(--workspace --bins --tests)
+    wants tests || wants docs || wants client && what=(--workspace --bins --tests)
     step "build" 3600 env MAKEFLAGS="$WAGGLE_MAKEFLAGS" cargo build ${locked[@]+"${locked[@]}"} "${what[@]}" && built=1
     [ -n "$built" ] || skip_step "everything that needs the binary" "the build failed"
     export WAGGLE_BIN=$CARGO_TARGET_DIR/debug/waggle
@@ -123,8 +125,12 @@ if [ -n "$built" ]; then
     elif wants tests; then
         step "tests" 3600 cargo test ${locked[@]+"${locked[@]}"} --workspace --lib --bins --tests
     fi
-    wants compatibility &&
+    if wants compatibility; then
         step "compatibility: server" 300 scripts/with-dev.sh "$WAGGLE_BIN" -- python3 -B scripts/compatibility/server.py
+    fi
+    if wants client; then
+        step "client: install, update and hooks" 600 python3 -B scripts/client_platforms.py --program "$CARGO_TARGET_DIR/debug/waggle-client"
+    fi
     wants mcp && lane mcp_clients
     wants studio && lane studio_and_typescript
 fi
