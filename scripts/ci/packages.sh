@@ -15,7 +15,8 @@ cd "$WAGGLE_ROOT"
 scripts/dist-sdks.sh "$out"
 
 use_helm
-cp -R deploy/helm/waggle "$work/chart"
+# The alerts and dashboards are links to files outside the chart.
+cp -RL deploy/helm/waggle "$work/chart"
 cp LICENSE "$work/chart"
 image=$(image_name)
 # In the repository, the chart names an image that its user builds.

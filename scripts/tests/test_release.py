@@ -14,6 +14,7 @@ ROOT = Path(__file__).resolve().parents[2]
 VERSION = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
 COPIED = [
     "Cargo.toml", "Cargo.lock", "CHANGELOG.md", "server.json", "python/pyproject.toml", "typescript/package.json",
+    "typescript/package-lock.json",
     "deploy/helm/waggle/Chart.yaml", "scripts/env.sh", "scripts/steps.sh", "scripts/dist-client.sh", "scripts/install-release.sh",
 ]
 SERVER = [f"waggle-{VERSION}-linux-{processor}.tar.gz" for processor in ("x86_64", "aarch64")]
@@ -79,6 +80,11 @@ class Release(unittest.TestCase):
         self.assertIn("the tag is v0.0.1", self.run_script("ci/version.sh", RELEASE_TAG="v0.0.1").stderr)
         self.edit("CHANGELOG.md", f"## {VERSION},", f"## {VERSION}, not yet released,")
         self.assertIn("not yet released", self.run_script("ci/version.sh", RELEASE_TAG=f"v{VERSION}").stderr)
+        self.assertIn(f"needs the tag v{VERSION}", self.run_script("ci/version.sh", RELEASE_TAG=VERSION).stderr)
+        self.edit("Cargo.lock", f'"waggle"\nversion = "{VERSION}"', '"waggle"\nversion = "0.0.1"')
+        self.assertIn("Cargo.lock", self.run_script("ci/version.sh").stderr)
+        self.edit("typescript/package-lock.json", VERSION, "0.0.1")
+        self.assertIn("typescript/package-lock.json", self.run_script("ci/version.sh").stderr)
         self.edit("typescript/package.json", VERSION, "0.0.1")
         self.assertIn("typescript/package.json", self.run_script("ci/version.sh").stderr)
 
