@@ -19,7 +19,7 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
-from waggle_agent import Client, UnavailableError
+from waggle_agent import Client, UnavailableError, WaggleError
 from waggle_agent.gateway import Gateway
 
 
@@ -164,6 +164,15 @@ class Connections(unittest.TestCase):
                     with self.assertRaisesRegex(UnavailableError, "proxy") as raised:
                         Gateway(url, "key", 60).request("/", None)
                     self.assertNotIn(secret, "".join(traceback.format_exception(raised.exception)))
+
+    def test_a_refusal_by_the_proxy_names_it(self):
+        class Refusing(Echo):
+            def do_GET(self):
+                self.send_error(407)
+
+        with mock.patch.dict(os.environ, http_proxy=self.serve(handler=Refusing)):
+            with self.assertRaisesRegex(WaggleError, "the proxy refused"):
+                Gateway("http://127.0.0.2:9", "key", 60).request("/", None)
 
     def test_copies_share_a_connection_and_a_forked_process_does_not(self):
         gateway = Gateway(f"http://{self.serve()}", "key", 60)

@@ -5,6 +5,7 @@ import json
 import re
 import urllib.parse
 import uuid
+from http import HTTPStatus
 from typing import Any, Self
 
 import urllib3
@@ -117,6 +118,8 @@ def _error(status: int, body: dict[str, Any]) -> WaggleError:
     # On /mcp, the fields are inside a JSON-RPC error.
     if isinstance(error := body.get("error"), dict):
         body = {"error": error.get("message"), **(error.get("data") or {})}
+    if status == HTTPStatus.PROXY_AUTHENTICATION_REQUIRED:
+        body = {"error": "the proxy refused the request with status 407; check the credentials in its URL"}
     failure = BY_STATUS.get(status, WaggleError)(
         str(body.get("error") or f"unexpected response with status {status}"),
         str(body.get("error_code") or "unexpected_response"),
