@@ -19,28 +19,20 @@ cp -R python "$work/source"
 pip wheel --no-deps --no-index --no-build-isolation --wheel-dir "$work" "$work/source"
 pip install --no-deps --no-index --target "$work/site" "$work"/*.whl
 
-# usage: run_suites FOLDER [EXCLUDED_TEST]
+# usage: run_suites FOLDER
 run_suites() {
     for suite in tests tests/frameworks; do
+        compgen -G "$1/python/$suite/test_*.py" > /dev/null || continue
         # The empty environment keeps tracing off, and keys of model providers out.
         env -i PATH="$tools/bin:$PATH" HOME="$work" PYTHONPATH="$work/site" PYTHONPYCACHEPREFIX="$tools/bytecode" \
-            scripts/with-dev.sh "$binary" -- python tests/compatibility/run_unittest.py "$1/python/$suite" "${@:2}"
+            scripts/with-dev.sh "$binary" -- python -m unittest discover -s "$1/python/$suite"
     done
 }
 run_suites .
 awk '/^```/ { inside = /python/; next } inside' docs/guide/python.md > "$work/guide.py"
 MYPYPATH=python "$tools/bin/mypy" --strict --cache-dir "$tools/mypy-cache" "$work/guide.py"
-for archive in tests/compatibility/packages/*.tar.gz; do
-    release=$(basename "$archive" .tar.gz)
-    echo "the tests of release $release"
-    mkdir "$work/$release"
-    tar -xzf "$archive" -C "$work/$release"
-    if (cd "$work/$release" && find python docs examples -type f -print0 | xargs -0 -I {} cmp -s {} "$OLDPWD/{}"); then
-        echo "are the present ones"
-    elif [ "$release" = 3ee1ef6b ]; then
-        # Its input assumes the longer context of that release.
-        run_suites "$work/$release" test_context_fits_its_budget
-    else
-        run_suites "$work/$release"
-    fi
+releases=$(python3 -B tests/compatibility/packages/distinct.py python "$work")
+for release in $releases; do
+    echo "the tests that only release $release has"
+    run_suites "$work/$release"
 done

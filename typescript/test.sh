@@ -22,15 +22,9 @@ cp -R package.json dist "$work"
 ln -s "$PWD/node_modules" "$work"
 awk '/^```/ { inside = /ts/; next } inside' ../docs/guide/typescript.md > "$work/guide.ts"
 node_modules/.bin/tsc --strict --noEmit --skipLibCheck --module nodenext --target es2023 "$work/guide.ts"
-for archive in ../tests/compatibility/packages/*.tar.gz; do
-    release=$(basename "$archive" .tar.gz)
-    echo "the tests of release $release"
-    mkdir "$work/$release"
-    tar -xzf "$archive" -C "$work/$release"
-    if (cd "$work/$release" && find typescript examples -type f -print0 | xargs -0 -I {} cmp -s {} "$OLDPWD/../{}"); then
-        echo "are the present ones"
-        continue
-    fi
+releases=$(python3 -B ../tests/compatibility/packages/distinct.py typescript "$work")
+for release in $releases; do
+    echo "the tests that only release $release has"
     cp -R package.json tsconfig.json src dist "$work/$release/typescript"
     ln -s "$PWD/node_modules" "$work/$release/typescript"
     run_tests "$work/$release/typescript"
