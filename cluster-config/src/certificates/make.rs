@@ -26,7 +26,7 @@ pub fn create_ca(dir: &Path, now: Millis) -> Result<PathBuf, CertificateError> {
         return Err(CertificateError::AuthorityIncomplete(certificate));
     }
     refuse_existing(&[&certificate, &key])?;
-    let key_pair = KeyPair::generate()?;
+    let key_pair = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let made = authority(now).self_signed(&key_pair)?;
     identity::write(&key, key_pair.serialize_pem().as_bytes(), Access::Owner)?;
     identity::write(&certificate, made.pem().as_bytes(), Access::Everyone)?;
@@ -97,7 +97,7 @@ impl Authority {
     }
 
     pub(super) fn sign(&self, subject: Subject, now: Millis) -> Result<Made, CertificateError> {
-        let key_pair = KeyPair::generate()?;
+        let key_pair = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let made = leaf(subject, now)?.signed_by(&key_pair, &self.0)?;
         Ok(Made {
             certificate_pem: made.pem(),

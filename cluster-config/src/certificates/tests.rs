@@ -39,6 +39,16 @@ fn what_was_made_can_be_loaded_by_its_role_only() {
 }
 
 #[test]
+fn keys_are_p256() {
+    let dir = made();
+    let keys = [dir.path().join("ca.key"), files(dir.path(), GATEWAY).key];
+    for path in keys {
+        let key = rcgen::KeyPair::from_pem(&fs::read_to_string(path).unwrap()).unwrap();
+        assert_eq!(key.algorithm(), &rcgen::PKCS_ECDSA_P256_SHA256);
+    }
+}
+
+#[test]
 fn a_certificate_has_a_beginning_and_an_end() {
     let dir = made();
     let files = files(dir.path(), NODE);

@@ -26,7 +26,7 @@ impl SigningKey {
     pub(super) fn new(id: &str) -> Result<Self> {
         Ok(Self {
             id: id.to_owned(),
-            pair: rcgen::KeyPair::generate()?,
+            pair: rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?,
         })
     }
 

@@ -77,7 +77,7 @@ impl Acme {
         };
         if acme.life().is_none() {
             HttpsStatus::note_order(None, true);
-            let (key, mut params) = (KeyPair::generate()?, acme.params()?);
+            let (key, mut params) = (KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?, acme.params()?);
             let now = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_millis(u64::try_from(clock.wall().0)?);
             params.not_after = now + PLACEHOLDER_LIFE;
             acme.save(&params.self_signed(&key)?.pem(), &key)?;
@@ -225,7 +225,7 @@ impl Acme {
                 causes.join("; ")
             );
         }
-        let key = KeyPair::generate()?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         order
             .finalize_csr(self.params()?.serialize_request(&key)?.der())
             .await?;
@@ -240,7 +240,7 @@ impl Acme {
     }
 
     fn answer(&self, digest: &[u8]) -> Result<Arc<CertifiedKey>> {
-        let (key, mut params) = (KeyPair::generate()?, self.params()?);
+        let (key, mut params) = (KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?, self.params()?);
         params
             .custom_extensions
             .push(CustomExtension::new_acme_identifier(digest));

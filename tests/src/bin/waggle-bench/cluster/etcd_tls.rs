@@ -48,7 +48,7 @@ impl EtcdTls {
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         params.use_authority_key_identifier_extension = true;
-        let key = KeyPair::generate()?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let made = params.signed_by(&key, &issuer)?;
         std::fs::write(&member.certificate, made.pem()).context("write the members' certificate")?;
         std::fs::write(&member.key, key.serialize_pem()).context("write the members' key")?;
