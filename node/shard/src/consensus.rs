@@ -33,10 +33,17 @@ where
         .map_err(|fatal| fatal.to_string())
 }
 
-pub(crate) async fn is_member(raft: &Consensus, replica: ReplicaId) -> Result<bool, String> {
-    raft.with_raft_state(move |state| state.membership_state.effective().get_node(&replica).is_some())
-        .await
-        .map_err(|fatal| fatal.to_string())
+/// Whether the stored membership shows that this replica does not belong to the shard.
+///
+/// An empty membership shows nothing. Each founding replica writes its own first entry, which the first leader truncates before
+/// it sends its own. A replica that stops in between has a vote but no log, and catches up like any follower.
+pub(crate) async fn is_excluded(raft: &Consensus, replica: ReplicaId) -> Result<bool, String> {
+    raft.with_raft_state(move |state| {
+        let membership = state.membership_state.effective();
+        membership.nodes().next().is_some() && membership.get_node(&replica).is_none()
+    })
+    .await
+    .map_err(|fatal| fatal.to_string())
 }
 
 pub(crate) async fn elect_single_voter(raft: &Consensus, replica: ReplicaId) -> Result<(), String> {

@@ -18,7 +18,7 @@ use waggle_domain::cluster::meta::ShardId;
 
 use crate::apply_backlog::ApplyBacklog;
 use crate::codec::Malformed;
-use crate::consensus::{build, elect_single_voter, ends, is_member, stop};
+use crate::consensus::{build, elect_single_voter, ends, is_excluded, stop};
 use crate::dormant::Dormancy;
 use crate::error::{Fault, ShutdownTimeout, StartError};
 use crate::handle::{CATCH_UP_INDEX_UNKNOWN, Inner, ShardHandle};
@@ -299,7 +299,7 @@ async fn start_replica<S: Storage>(
         // What a joining replica has received so far may not name it yet.
         (_, Origin::Joining) => {}
         (false, _) => {
-            if !is_member(&raft, replica).await.map_err(&consensus_error)? {
+            if is_excluded(&raft, replica).await.map_err(&consensus_error)? {
                 stop(&raft).await;
                 return Err(StartError::NotAMember {
                     shard: shard.to_string(),

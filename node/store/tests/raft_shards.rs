@@ -5,13 +5,14 @@
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use openraft::storage::RaftLogStorage;
 use tokio::task::JoinSet;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::state::outcome::{Effects, Outcome};
 use waggle_domain::state::tables::ReadTables;
 use waggle_shard::{
     ApplyObserver, Config, Indeterminate, NoObserver, NoRemote, Origin, Ports, ProposeError, Role, Settings,
-    ShardHandle, Shards, StartError, Status, Unavailable,
+    ShardHandle, Shards, StartError, Status, Storage, Unavailable, Vote,
 };
 
 use crate::raft_support::{
@@ -202,6 +203,27 @@ async fn an_empty_replica_does_not_return_under_its_old_id() {
             shard: "shd_0".to_owned()
         })
     );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_replica_starts_if_its_first_leader_has_truncated_its_whole_log() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = open_store(&directory.path().join("data"));
+    let mut log = store.open_log(META).unwrap();
+    log.save_vote(&Vote::new_committed(1, 2)).await.unwrap();
+    drop(log);
+
+    let ports = Ports {
+        storage: Arc::clone(&store),
+        wire: Arc::new(NoRemote),
+        observer: Arc::new(NoObserver),
+        clock: Arc::new(raft_support::WallClock),
+    };
+    let shards = Shards::start(config(1, |_| Origin::Known), ports).await.unwrap();
+    let status = shards.get(META).unwrap().status();
+    assert_eq!(status.last_index, None);
+    assert_ne!(status.role, Role::Leader);
+    stop(shards, store).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
