@@ -50,7 +50,7 @@ async fn passes(nodes: u64, kinds: &[Kind]) -> Result<()> {
         // Long enough for each of these to come.
         time: Duration::from_secs(20),
         // At full speed, the clients would take two cores for the whole run.
-        pace: Duration::from_millis(100),
+        pace: Duration::from_millis(200),
         kinds: kinds.to_vec(),
         ..Options::new(&binary()?, folder.path())
     };

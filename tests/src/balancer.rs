@@ -31,7 +31,6 @@ struct Gateway {
 impl Balancer {
     /// In front of gateways, named by their MCP URLs.
     pub async fn start(gateways: &[String]) -> Result<Self> {
-        crate::install_tls_provider();
         let gateways = gateways.iter().map(|url| gateway(url)).collect::<Result<Vec<_>>>()?;
         let gateways: Arc<[Gateway]> = gateways.into();
         let listener = TcpListener::bind("127.0.0.1:0").await.context("listen")?;
@@ -57,9 +56,7 @@ fn gateway(mcp_url: &str) -> Result<Gateway> {
 
 async fn ask(gateways: Arc<[Gateway]>, at: usize) {
     let Some(gateway) = gateways.get(at) else { return };
-    let http = reqwest::Client::builder()
-        .timeout(CONNECT_MAX)
-        .pool_max_idle_per_host(0);
+    let http = crate::http_builder().timeout(CONNECT_MAX).pool_max_idle_per_host(0);
     let Ok(http) = http.build() else { return };
     let url = format!("http://{}/readyz", gateway.address);
     loop {

@@ -82,7 +82,6 @@ impl Cluster {
             .context("read the operator's key")?
             .trim()
             .to_owned();
-        crate::install_tls_provider();
         Ok(Self {
             gateways,
             nodes,
@@ -92,7 +91,7 @@ impl Cluster {
             gateways_again: HashMap::new(),
             claims: HashMap::new(),
             operator_key,
-            http: reqwest::Client::new(),
+            http: crate::http_builder().build()?,
             dev,
         })
     }

@@ -34,9 +34,7 @@ pub struct Answer {
 
 impl Client {
     pub fn new(url: &str, key: &str) -> Result<Self> {
-        crate::install_tls_provider();
-        let http = reqwest::Client::builder()
-            .no_proxy()
+        let http = crate::http_builder()
             .tcp_nodelay(true)
             .timeout(Duration::from_secs(60))
             .build()

@@ -4,8 +4,7 @@ use anyhow::{Context, Result};
 
 /// The page at this admin URL, which must not ask for a credential.
 pub async fn page(admin_url: &str) -> Result<String> {
-    crate::install_tls_provider();
-    let http = reqwest::Client::builder().no_proxy().build()?;
+    let http = crate::http_builder().build()?;
     let answer = http.get(format!("{admin_url}/metrics")).send().await?;
     let answer = answer.error_for_status().context("read the metrics")?;
     Ok(answer.text().await?)

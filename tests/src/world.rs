@@ -35,10 +35,7 @@ impl World {
             std::fs::read_to_string(data.join("secrets/operator-key")).context("read the operator's key")?;
         Ok(Self {
             base: dev.mcp_url.trim_end_matches("/mcp").to_owned(),
-            http: {
-                crate::install_tls_provider();
-                reqwest::Client::builder().no_proxy().build()?
-            },
+            http: crate::http_builder().build()?,
             operator_key: operator_key.trim().to_owned(),
             dev,
             _folder: folder,

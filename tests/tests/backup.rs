@@ -365,8 +365,7 @@ async fn a_server_on_restored_data_runs_no_retention_or_ageing() -> Result<()> {
             .store("p", "The ferry leaves at dawn")
             .await?;
         let url = format!("{}/metrics", dev.ready["admin_url"].as_str().unwrap_or_default());
-        let metrics = reqwest::Client::builder()
-            .no_proxy()
+        let metrics = waggle_tests::http_builder()
             .build()?
             .get(url)
             .send()

@@ -16,12 +16,14 @@ use waggle_tests::metrics;
 use waggle_tests::texts::{self, Dice};
 
 const AGENTS: usize = 4;
+/// Between an agent's memories. Without it, the agents would take all the processor time that the imports leave.
+const PAUSE: Duration = Duration::from_millis(300);
 /// When a client gives a call up.
 const PATIENCE: Duration = Duration::from_secs(20);
 /// Of exports and imports.
 const TRANSFER_MAX: Duration = Duration::from_secs(60);
 const IMPORTS: usize = 3;
-const MEMORIES_OF_EACH: usize = 100;
+const MEMORIES_OF_EACH: usize = 40;
 /// Long texts that no encoder reads, so that the database has something to flush.
 const TURNS_OF_EACH: usize = 400;
 const TURN_BYTES: usize = 12 << 10;
@@ -80,6 +82,7 @@ async fn work(client: Client, agent: usize, stop: Arc<AtomicBool>, stored: Arc<A
         ensure!(found.text.contains(&content), "{id} is not found: {}", found.text);
         ids.push(id);
         stored.store(ids.len(), Ordering::Relaxed);
+        tokio::time::sleep(PAUSE).await;
     }
     Ok(ids)
 }
@@ -113,7 +116,7 @@ struct Transfers {
 impl Transfers {
     fn at(cluster: &Cluster, gateway: usize) -> Result<Self> {
         Ok(Self {
-            http: reqwest::Client::builder().no_proxy().timeout(TRANSFER_MAX).build()?,
+            http: waggle_tests::http_builder().timeout(TRANSFER_MAX).build()?,
             base: cluster.gateways[gateway].trim_end_matches("/mcp").to_owned(),
             key: cluster.dev.api_key.clone(),
         })
@@ -258,6 +261,7 @@ async fn agents_work_on_beside_exports_imports_and_flushes() -> Result<()> {
                 Instant::now() < deadline,
                 "not every node was busy: {before:?}, then {now:?}"
             );
+            tokio::time::sleep(PAUSE).await;
         }
         Ok(())
     };

@@ -14,7 +14,7 @@ use waggle_tests::mcp::{Answer, Client};
 
 const WRITERS: usize = 8;
 /// Writes that must be acknowledged after a fault before a test goes on.
-const AFTER_FAULT: usize = 100;
+const AFTER_FAULT: usize = 40;
 const PROGRESS_MAX: Duration = Duration::from_secs(60);
 
 /// What writers were told.

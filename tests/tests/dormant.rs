@@ -74,7 +74,8 @@ async fn asleep(cluster: &Cluster) -> Result<()> {
             return Ok(());
         }
         ensure!(Instant::now() < deadline, "somebody does not sleep: {now}");
-        tokio::time::sleep(Duration::from_millis(200)).await;
+        // Each look asks every node about every replica, which costs more than the idle cluster does.
+        tokio::time::sleep(Duration::from_secs(1)).await;
     }
 }
 

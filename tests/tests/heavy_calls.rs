@@ -18,8 +18,8 @@ const TEXT_BYTES: usize = 1 << 20;
 const PATIENCE: Duration = Duration::from_secs(10);
 /// A probe of a balancer or an orchestrator gives up after a second, by default.
 const PROBE_MAX: Duration = Duration::from_secs(1);
-/// So many of each kind at the same time that threads which also answer would be busy with them for seconds.
-const OF_EACH_KIND: usize = 2;
+/// Between the small calls, and between the exports. A blocked server is late for seconds, so more of them would find no more.
+const PAUSE: Duration = Duration::from_millis(200);
 /// When nobody waits for a heavy call any more.
 const HEAVY_MAX: Duration = Duration::from_secs(60);
 
@@ -109,6 +109,7 @@ async fn agent(client: Client, stop: Arc<AtomicBool>) -> Result<(usize, Duration
                 .ok()?;
             (calls, longest) = (calls + 1, longest.max(began.elapsed()));
         }
+        tokio::time::sleep(PAUSE).await;
     }
     Ok((calls, longest))
 }
@@ -119,11 +120,10 @@ async fn long_texts_and_exports_do_not_hold_up_small_calls() -> Result<()> {
     let stop = Arc::new(AtomicBool::new(false));
     let mut heavy = JoinSet::new();
     let texts = texts_that_take_long();
-    let kinds = texts.len() * OF_EACH_KIND;
-    for (at, (kind, text)) in texts.into_iter().enumerate() {
-        for number in 0..OF_EACH_KIND {
-            heavy.spawn(read(Client::of(&world.dev)?, kind, text.clone(), at + number));
-        }
+    let kinds = texts.len();
+    // Together they would keep threads that also answer busy for seconds.
+    for (number, (kind, text)) in texts.into_iter().enumerate() {
+        heavy.spawn(read(Client::of(&world.dev)?, kind, text, number));
     }
     for format in ["json", "vault"] {
         let (http, url) = (
@@ -137,6 +137,7 @@ async fn long_texts_and_exports_do_not_hold_up_small_calls() -> Result<()> {
                 let answer = http.get(&url).bearer_auth(&key).timeout(HEAVY_MAX).send().await?;
                 let answer = answer.error_for_status().context("an export")?;
                 exports += usize::from(!answer.bytes().await?.is_empty());
+                tokio::time::sleep(PAUSE).await;
             }
             Ok(format!("{exports} exports as {format}"))
         });

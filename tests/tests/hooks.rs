@@ -125,7 +125,7 @@ async fn a_hook_that_hangs_crashes_or_floods_is_killed_and_its_fail_mode_applies
     for project in ["closed/2", "open/2"].repeat(2) {
         store(&site, project, "Once more").await?;
     }
-    let http = reqwest::Client::builder().no_proxy().build()?;
+    let http = waggle_tests::http_builder().build()?;
     let metrics = http
         .get(format!("{}/metrics", dev.admin_url))
         .send()

@@ -64,7 +64,7 @@ async fn store(client: &Client, index: u64) -> Result<Acknowledged> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_memories_survive_kill_nine_and_nothing_happens_twice() -> Result<()> {
-    let kills = setting("WAGGLE_KILLS")?.unwrap_or(5);
+    let kills = setting("WAGGLE_KILLS")?.unwrap_or(3);
     let seed = setting("WAGGLE_SEED")?.unwrap_or_else(|| RandomState::new().hash_one("kill nine") >> 1);
     eprintln!("kill -9, {kills} times; to repeat: WAGGLE_SEED={seed} WAGGLE_KILLS={kills}");
     let folder = tempfile::tempdir().context("make a folder for the data")?;

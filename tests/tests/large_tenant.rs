@@ -17,8 +17,8 @@ use waggle_tests::operator::Operator;
 use waggle_tests::server::Dev;
 use waggle_tests::site::eventually;
 
-/// Twice what a recall waits for.
-const TURNS: u64 = 100_000;
+/// More than the 50,000 that a recall waits for, and than fit into the smallest budget.
+const TURNS: u64 = 64_000;
 
 /// Fills each project with so many turns. The turns are numbered through, and their text has the number.
 async fn fill(data: &Path, projects: &[(&str, u64)]) -> Result<()> {

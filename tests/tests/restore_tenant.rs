@@ -25,7 +25,7 @@ const COUNT: usize = 250;
 )]
 async fn proxy(admin_url: String) -> Result<(String, mpsc::Receiver<(String, oneshot::Sender<()>)>)> {
     let (report, reports) = mpsc::channel(1);
-    let http = reqwest::Client::builder().no_proxy().build()?;
+    let http = waggle_tests::http_builder().build()?;
     let forward = move |parts: Parts, body: Bytes| async move {
         let step = match &serde_json::from_slice::<serde_json::Value>(&body) {
             Ok(json) => json["action"].as_str(),

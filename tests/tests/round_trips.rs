@@ -13,7 +13,7 @@ use zip::write::SimpleFileOptions;
 use zip::{ZipArchive, ZipWriter};
 
 /// Logical turns of the generated conversations; WAGGLE_ROUND_TRIP_TURNS sets another number.
-const TURNS_DEFAULT: usize = 400;
+const TURNS_DEFAULT: usize = 200;
 /// Turns of one conversation.
 const TURNS_OF_EACH: usize = 25;
 

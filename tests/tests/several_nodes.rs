@@ -152,7 +152,8 @@ async fn what_one_gateway_took_another_one_imports() -> Result<()> {
     let backup = backup.ok()?.str("content")?.to_owned();
     let url = cluster.gateways[0].replace("/mcp", "/api/uploads");
     let upload = async || -> Result<Value> {
-        let sent = reqwest::Client::new()
+        let sent = waggle_tests::http_builder()
+            .build()?
             .post(&url)
             .bearer_auth(&api_key)
             .body(backup.clone());

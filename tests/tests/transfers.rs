@@ -362,9 +362,9 @@ fn unpack(zip: &std::path::Path, into: &std::path::Path, word: &str) -> Result<s
 async fn a_refused_export_leaves_no_file_and_says_why() -> Result<()> {
     let world = World::start()?;
     let client = Client::of(&world.dev)?;
-    // The secret comes after several pages of the export.
+    // The secret comes after several pages of the export. Runes get no vector, which would take most of the test's time.
     let part = |number: u32| {
-        let content = format!("Part {number}: {}", "word ".repeat(9_000));
+        let content = format!("Part {number}: {}", "ᚠᚢᚦ ".repeat(4_500));
         let id = format!("0190c0de-0000-7000-8000-{number:012x}");
         json!({"id": id, "label": format!("Part {number}"), "content": content, "node_type": "note"})
     };

@@ -48,7 +48,7 @@ impl Setup {
         let operator = std::fs::read_to_string(text(&gateway.dev.ready, "operator_key_file")?)?;
         let mut setup = Self {
             gateway,
-            http: reqwest::Client::builder().no_proxy().build()?,
+            http: waggle_tests::http_builder().build()?,
             owner: String::new(),
             token,
             _provider: provider,

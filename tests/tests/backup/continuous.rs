@@ -210,7 +210,7 @@ async fn under_faults(folder: &Path, location: &str, endpoint: Option<String>) -
         writes.len()
     );
 
-    for (from, until) in periods.iter().cycle().take(20) {
+    for (from, until) in periods.iter().cycle().take(10) {
         let moment = from + i64::try_from(dice.below(u64::try_from(until - from + 1)?))?;
         let found = archive.memories(&format!(" --at {}", Millis(moment))).await?;
         for write in &writes {

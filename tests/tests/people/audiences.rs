@@ -154,21 +154,27 @@ fn operations(document: &Value) -> impl Iterator<Item = (&str, (&str, &str, &Val
         .map(|route| (text(route.2, "/operationId").trim_end_matches(['_', '1', '2']), route))
 }
 
+/// The arguments in which an operation takes a question.
+fn question_fields(operation: &Value) -> Vec<&'static str> {
+    let properties = &operation["requestBody"]["content"]["application/json"]["schema"]["properties"];
+    Vec::from_iter(
+        ["query", "prompt"]
+            .into_iter()
+            .filter(|name| properties[name].is_object()),
+    )
+}
+
 /// All that a reader is told by one operation, when they ask for a word.
 async fn read(world: &World, reader: &Member, route: (&str, &str, &Value), word: &str) -> Result<[String; 2]> {
     let (mut told, ids) = (
         [String::new(), String::new()],
         [(); 3].map(|()| MemoryId::from_bytes([7; 16]).to_string()),
     );
-    let properties = &route.2["requestBody"]["content"]["application/json"]["schema"]["properties"];
     for project in ["", REPOSITORY] {
         let Some((rest, mut body)) = request(route, &ids, project)? else {
             continue;
         };
-        for name in ["query", "prompt"]
-            .into_iter()
-            .filter(|name| properties[name].is_object())
-        {
+        for name in question_fields(route.2) {
             body[name] = json!(format!("What did we decide to use for the {word}?"));
         }
         told[0] += &reader.send(&rest, &body).await?.1;
@@ -268,7 +274,8 @@ async fn every_write_reaches_its_audience_and_nobody_else() -> Result<()> {
             }
         }
         for (name, route) in &reads {
-            let has_query = route.0 == "post";
+            // Without a question, the request is the same for every word.
+            let has_query = !question_fields(route.2).is_empty();
             let mut told = [String::new(), String::new()];
             for Place(_, _, word, ..) in PLACES.iter().take(if has_query { PLACES.len() } else { 1 }) {
                 let [rest, agent] = read(&world, member, *route, word).await?;

@@ -50,13 +50,12 @@ fn text<'a>(value: &'a Value, pointer: &str) -> &'a str {
 
 impl Member {
     fn operator(dev: &Dev) -> Result<Self> {
-        waggle_tests::install_tls_provider();
         let in_data = || format!("{}/secrets/operator-key", text(&dev.ready, "/data_dir"));
         let file = dev.ready["operator_key_file"]
             .as_str()
             .map_or_else(in_data, str::to_owned);
         Ok(Self {
-            http: reqwest::Client::builder().no_proxy().build()?,
+            http: waggle_tests::http_builder().build()?,
             urls: [dev.mcp_url.trim_end_matches("/mcp").to_owned(), dev.admin_url.clone()],
             key: std::fs::read_to_string(file)?.trim().to_owned(),
             created: Value::Null,

@@ -69,7 +69,6 @@ pub(super) type Browser = BTreeMap<String, String>;
 impl Site {
     /// `settings` are environment variables without the `WAGGLE__` prefix.
     pub(super) async fn start(clock: &Arc<Ahead>, settings: &[(&str, &str)]) -> Result<Self> {
-        waggle_tests::install_tls_provider();
         let folder = tempfile::tempdir()?;
         let dev = Dev::start_with(&folder.path().join("data"), &["--gateways", "2", "--shards", "1"])?;
         let mut raw = Raw::load(&folder.path().join("data/config/gateway-1.toml"));
@@ -122,8 +121,7 @@ impl Site {
         let key_file = dev.ready["operator_key_file"].as_str().context("the operator's key")?;
         Ok(Self {
             operator_key: identity::read_key(key_file.as_ref())?,
-            http: reqwest::Client::builder()
-                .no_proxy()
+            http: waggle_tests::http_builder()
                 .redirect(reqwest::redirect::Policy::none())
                 .build()?,
             dev,

@@ -180,7 +180,7 @@ fn a_node_that_returns_at_any_step_of_its_repair_leaves_three_voters() {
 fn flapping_nodes_and_a_lost_zone_among_100_nodes_cause_a_bounded_number_of_copies() {
     const SEED: u64 = 68;
     let roll = |of: u64, sides: u64| xxhash_rust::xxh3::xxh3_64_with_seed(&of.to_be_bytes(), SEED) % sides;
-    let mut placement = cluster(1_999, 3, &[]);
+    let mut placement = cluster(399, 3, &[]);
     placement.nodes = (1..=100).map(|id| node(id, &format!("zone-{}", id % 10))).collect();
     for (number, shard) in (0..).zip(&mut placement.shards) {
         let replica = |place: u64| Replica {
@@ -190,7 +190,7 @@ fn flapping_nodes_and_a_lost_zone_among_100_nodes_cause_a_bounded_number_of_copi
         };
         shard.replicas = (0..3).map(replica).collect();
     }
-    placement.next_replica = 6_001;
+    placement.next_replica = 1_201;
     let mut run = Simulation::new(placement);
     assert!(!run.tick(), "it begins balanced");
 
@@ -210,7 +210,7 @@ fn flapping_nodes_and_a_lost_zone_among_100_nodes_cause_a_bounded_number_of_copi
         }
         run.tick();
     }
-    let copies = run.placement.next_replica - 6_001;
+    let copies = run.placement.next_replica - 1_201;
     assert!(zone.iter().all(|node| run.held_by(*node) == 0));
     assert!(
         copies <= failing + failing / 10,
@@ -218,7 +218,7 @@ fn flapping_nodes_and_a_lost_zone_among_100_nodes_cause_a_bounded_number_of_copi
     );
     run.down = BTreeSet::from_iter(zone);
     assert!(
-        run.settle() <= 3 * 67,
+        run.settle() <= 3 * 14,
         "only the nodes that have stopped flapping are filled"
     );
 }

@@ -46,21 +46,19 @@ fn cases(rows: usize, inputs: usize, outputs: usize) -> Vec<Case> {
     ]
 }
 
-/// From whole numbers as this kernel multiplies them.
-fn sums_by<K: Kernels>(kernel: K, case: &Case, inputs: usize, outputs: usize) -> Vec<i32> {
+/// The weights in the order in which the kernels read them.
+fn blocked(case: &Case, inputs: usize) -> Vec<u8> {
     let mut weights = vec![0u8; case.weights.len()];
     for (index, weight) in case.weights.iter().enumerate() {
         let place = blocked_index(index / inputs, index % inputs, inputs);
         weights[place] = weight.cast_unsigned();
     }
-    let offset_sums = MatrixView::offset_sums_of(&weights, inputs);
-    let input: Vec<K::Activation> = case.input.iter().map(|x| K::activation(i32::from(*x))).collect();
-    let matrix = MatrixView {
-        weights: &weights,
-        inputs,
-        outputs,
-        offset_sums: &offset_sums,
-    };
+    weights
+}
+
+/// From whole numbers as this kernel multiplies them.
+fn sums_by<K: Kernels>(kernel: K, input: &[i8], matrix: MatrixView<'_>) -> Vec<i32> {
+    let input: Vec<K::Activation> = input.iter().map(|x| K::activation(i32::from(*x))).collect();
     let mut sums = Vec::new();
     kernel.sums(&input, matrix, &mut sums);
     sums
@@ -87,22 +85,33 @@ fn all_kernels_give_equal_whole_sums() {
     let narrow = [(384, 128), (400, 64), (1536, 64), (1552, 64)];
     for (inputs, outputs) in narrow.into_iter().chain([(384, 1152), (1536, 384)]) {
         // All row counts that end in a tile of their own, and more than one full tile.
-        for rows in (1..=13).chain([40]).filter(|rows| outputs <= 128 || *rows == 2) {
-            for case in cases(rows, inputs, outputs) {
-                let expected = expected(&case, inputs);
+        let row_counts = Vec::from_iter((1..=13).chain([40]).filter(|rows| outputs <= 128 || *rows == 2));
+        // Fewer rows are the start of the most, so one case and its sums serve all counts.
+        for case in cases(row_counts[row_counts.len() - 1], inputs, outputs) {
+            let expected = expected(&case, inputs);
+            let weights = blocked(&case, inputs);
+            let offset_sums = MatrixView::offset_sums_of(&weights, inputs);
+            let matrix = MatrixView {
+                weights: &weights,
+                inputs,
+                outputs,
+                offset_sums: &offset_sums,
+            };
+            for rows in &row_counts {
+                let input = &case.input[..rows * inputs];
                 for engine in each_engine() {
                     let sums = match engine {
-                        Engine::Portable(kernel) => sums_by(kernel, &case, inputs, outputs),
+                        Engine::Portable(kernel) => sums_by(kernel, input, matrix),
                         #[cfg(target_arch = "x86_64")]
-                        Engine::Avx2(kernel) => sums_by(kernel, &case, inputs, outputs),
+                        Engine::Avx2(kernel) => sums_by(kernel, input, matrix),
                         #[cfg(target_arch = "x86_64")]
-                        Engine::Avx512Vnni(kernel) => sums_by(kernel, &case, inputs, outputs),
+                        Engine::Avx512Vnni(kernel) => sums_by(kernel, input, matrix),
                         #[cfg(target_arch = "aarch64")]
-                        Engine::Neon(kernel) => sums_by(kernel, &case, inputs, outputs),
+                        Engine::Neon(kernel) => sums_by(kernel, input, matrix),
                     };
                     let kernel = engine.kernel();
                     assert!(
-                        sums == expected,
+                        sums == expected[..rows * outputs],
                         "{kernel}, {}, {rows} rows of {inputs} to {outputs}",
                         case.name
                     );
