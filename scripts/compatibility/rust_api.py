@@ -1,6 +1,8 @@
-"""Compares the exported Rust paths with their list, and checks that no type or constant changes in a way that breaks its users.
+"""Checks that the offered Rust API neither shrinks nor grows, and that no type or constant changes in a way that breaks its users.
 
 usage: rust_api.py FOLDER_OF_RUSTDOC_JSON
+
+rustdoc leaves out what is #[doc(hidden)], so such an item counts as absent.
 """
 
 import json
@@ -40,9 +42,9 @@ class Item(NamedTuple):
         return "/out/" in (self.json["span"] or {}).get("filename", "")
 
     def members(self) -> list[int | None]:
-        """Its variants or fields, with None for the private ones."""
+        """Its variants or fields, with None for the private or hidden ones."""
         if self.kind == "enum":
-            return list(self.inner["variants"])
+            return list(self.inner["variants"] + [None] * self.inner["has_stripped_variants"])
         if self.kind not in ("struct", "variant") or isinstance(self.inner["kind"], str):
             return []
         (shape,) = self.inner["kind"].values()
@@ -144,18 +146,44 @@ def constants(items: list[tuple[str, Item | None]]) -> set[str]:
     return lines
 
 
+def inner_items(items: list[tuple[str, Item | None]]) -> list[tuple[str, Item | None]]:
+    """The methods and associated items, and the fields and variants of types that may grow."""
+    found: list[tuple[str, Item | None]] = []
+    for path, item in items:
+        if item is None:
+            continue
+        # A protocol message may gain a field, and with it an accessor. rust-additions.txt lists those.
+        if item.is_generated:
+            continue
+        inner = list(associated_items(item))
+        if not item.is_exhaustive:
+            inner += [Item(item.crate, number) for number in item.members() if number is not None]
+        found += [(f"{path}::{member.json['name']}", member) for member in inner]
+    return found
+
+
+def compare_frozen(name: str, items: list[tuple[str, Item | None]]) -> list[str]:
+    """The list gains only further paths of released items, as after a move or a rename."""
+    released = lists.released(name)
+    known = {id(item.json) for path, item in items if item and path in released}
+    new = set()
+    for path, item in items:
+        is_released = path in released or (item is not None and id(item.json) in known)
+        # A module offers only its items. A clone without the history cannot tell what was released.
+        is_module = item is not None and item.kind == "module"
+        if released and not is_released and not is_module:
+            new.add(path)
+    problems = [f"`{path}` is a new export; make it private or #[doc(hidden)]" for path in new]
+    # A refused export must not get into the list under UPDATE=1, and neither must its module.
+    current = {path for path, _ in items if not new or path in released}
+    return problems + lists.compare(name, current)
+
+
 def main() -> None:
     items = list(Workspace(Path(sys.argv[1])).items())
-    released = lists.released("rust-paths")
-    problems = lists.compare("rust-paths", {path for path, _ in items})
-    # A released type may get another path.
-    known = {id(item.json) for path, item in items if item and path in released}
-    problems += [
-        f"`{path}` is a new public type, so it must be #[non_exhaustive]"
-        for path, item in items
-        if released and item and item.is_exhaustive and not item.is_generated and id(item.json) not in known
-    ]
-    problems += lists.compare("rust-constants", constants(items), "is gone or has another type; add a new name instead")
+    problems = compare_frozen("rust-paths", items)
+    problems = problems or compare_frozen("rust-members", inner_items(items))
+    problems = problems or lists.compare("rust-constants", constants(items), "is gone or has another type; add a new name instead")
     advice = "has changed; add a new type instead, or see docs/develop/compatibility.md"
     lists.finish(problems or lists.compare("rust-exhaustive-types", shapes(items), advice))
 

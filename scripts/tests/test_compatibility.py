@@ -16,6 +16,7 @@ pub const ALL: [&str; COUNT] = [""; COUNT];
 pub static FIRST: Option<Step> = None;
 pub type Check = fn(i8) -> bool;
 impl Options { pub const LIMIT: u32 = 7; }
+#[non_exhaustive] pub enum Open { A }
 pub trait Sized32 { const BITS: i16; }
 """
 
@@ -26,7 +27,7 @@ class RustApi(unittest.TestCase):
         shutil.copytree(SCRIPTS / "compatibility", self.root / "scripts/compatibility")
         self.lists = self.root / "tests/compatibility"
         self.lists.mkdir(parents=True)
-        for name in ("releases", "rust-paths", "rust-exhaustive-types", "rust-additions", "rust-constants"):
+        for name in ("releases", "rust-paths", "rust-members", "rust-exhaustive-types", "rust-additions", "rust-constants"):
             (self.lists / f"{name}.txt").touch()
         self.assertEqual(self.problems(RELEASED), "")
         git = ["git", "-c", "user.name=test", "-c", "user.email=test@example.org", "-c", "commit.gpgsign=false"]
@@ -56,11 +57,28 @@ class RustApi(unittest.TestCase):
         (self.lists / "rust-additions.txt").write_text("waggle_x::Step::Two\n")
         self.assertEqual(self.problems(grown), "")
 
-    def test_a_new_type_must_be_listed_and_non_exhaustive(self):
-        added = RELEASED + " #[non_exhaustive] pub enum New { A }"
-        self.assertIn("UPDATE=1", self.problems(added, update=""))
-        self.assertEqual(self.problems(added), "")
-        self.assertIn("must be #[non_exhaustive]", self.problems(RELEASED + " pub enum New { A }"))
+    def test_a_hidden_variant_still_breaks_a_match(self):
+        self.assertIn("waggle_x::Step", self.problems(RELEASED.replace("One", "One, #[doc(hidden)] Two")))
+
+    def test_a_new_export_must_be_hidden(self):
+        for path, source in (
+            ("New", RELEASED + " HIDDEN #[non_exhaustive] pub enum New { A }"),
+            ("more::new", RELEASED + " HIDDEN pub mod more { pub fn new() {} }"),
+            ("start", RELEASED.replace("pub fn run", "HIDDEN pub fn start() {} pub fn run")),
+            ("Options::new", RELEASED + " impl Options { HIDDEN pub fn new() {} }"),
+            ("Open::B", RELEASED.replace("{ A }", "{ A, HIDDEN B }")),
+        ):
+            self.assertIn(f"`waggle_x::{path}` is a new export", self.problems(source.replace("HIDDEN", "")))
+            self.assertEqual(self.problems(source.replace("HIDDEN", "#[doc(hidden)]"), update=""), "")
+
+    def test_a_released_item_cannot_be_hidden(self):
+        for path, item in (("run", "pub fn run"), ("Options::LIMIT", "pub const LIMIT")):
+            self.assertIn(f"`waggle_x::{path}` is gone", self.problems(RELEASED.replace(item, f"#[doc(hidden)] {item}")))
+
+    def test_a_released_item_may_get_another_path_that_is_listed(self):
+        renamed = RELEASED.replace("enum Open", "enum Extensible") + " pub use Extensible as Open;"
+        self.assertIn("UPDATE=1", self.problems(renamed, update=""))
+        self.assertEqual(self.problems(renamed), "")
 
     def test_a_constant_keeps_its_type(self):
         for old, new, line in (
