@@ -66,7 +66,7 @@ fn expect_no_names_of_peers(fixture: &Fixture) -> Result<()> {
     let path = fixture.folder.path().join("nodes.json");
     let mut listed: Value = serde_json::from_slice(&std::fs::read(&path)?)?;
     for node in listed["nodes"].as_array_mut().context("nodes")? {
-        if node["origin_site"] == "lyon" {
+        if node["origin_site"].is_string() {
             let fields = node.as_object_mut().context("a node")?;
             fields.retain(|name, _| name != "written_by" && name != "person");
         }
