@@ -98,9 +98,9 @@ impl CallError {
         self.detail.code == "wrong_shard"
     }
 
-    pub(crate) fn not_found(what: &str, id: &str) -> Self {
+    pub(crate) fn not_found(what: &'static str, id: &str) -> Self {
         Self::from(Rejection::NotFound {
-            what: leaked(what),
+            what,
             id: id.to_owned(),
         })
     }
@@ -216,15 +216,6 @@ fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-fn leaked(what: &str) -> &'static str {
-    match what {
-        "edge" => "edge",
-        "key" => "key",
-        "tenant" => "tenant",
-        _ => "memory",
-    }
-}
-
 impl From<CallError> for Status {
     fn from(error: CallError) -> Self {
         let details = error.detail.encode_to_vec();
@@ -294,6 +285,18 @@ impl From<ProposeError> for CallError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn not_found_names_the_kind_that_is_missing() {
+        for what in ["node", "link", "session", "memory"] {
+            let error = CallError::not_found(what, "9");
+            assert!(
+                error.message().starts_with(&format!("no {what} '9'")),
+                "{}",
+                error.message()
+            );
+        }
+    }
 
     #[tokio::test]
     async fn a_panic_is_an_internal_error_that_is_not_retried() {

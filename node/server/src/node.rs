@@ -188,6 +188,11 @@ impl Node {
             reconciler,
             streams,
         } = start::start(options, clock).await?;
+        if crate::status::is_gone(&engine) {
+            tracing::error!(
+                "this node was decommissioned and serves nothing; stop it. The machine can join under a new number"
+            );
+        }
         let node = Self {
             site: Site::new(Arc::clone(&engine), streams.clone(), port_file),
             jobs: Jobs::new(Arc::clone(&engine)),

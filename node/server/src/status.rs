@@ -383,7 +383,7 @@ fn followers(handle: &ShardHandle, stalled: &[u64]) -> BTreeMap<u64, Follower> {
     followers
 }
 
-fn is_gone(engine: &Engine) -> bool {
+pub(crate) fn is_gone(engine: &Engine) -> bool {
     let placement = engine.placement.load();
     placement
         .node(engine.node)

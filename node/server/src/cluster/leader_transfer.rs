@@ -74,7 +74,7 @@ pub(crate) async fn transfer_leadership(
             // The target runs an older release without this call, and takes over with cold caches.
             Ok(Err(status)) if status.code() == Code::Unimplemented => {}
             Ok(Err(status)) => {
-                tracing::warn!(shard = %handle.shard(), heir = target, %status, "leadership transfer aborted: the target failed to prepare");
+                tracing::warn!(shard = %handle.shard(), target_replica = target, %status, "leadership transfer aborted: the target failed to prepare");
                 return Err(Unavailable::NoQuorum);
             }
             Err(_) => {
@@ -84,7 +84,7 @@ pub(crate) async fn transfer_leadership(
         // The target may have applied entries that it has not yet synced and acknowledged.
         while handle.followers().get(&target).and_then(|follower| follower.matched) < Some(last) {
             if Instant::now() >= ready_by {
-                tracing::info!(shard = %handle.shard(), heir = target, last, "leadership transfer aborted: the target did not catch up in time");
+                tracing::info!(shard = %handle.shard(), target_replica = target, last, "leadership transfer aborted: the target did not catch up in time");
                 return Err(Unavailable::NoQuorum);
             }
             tokio::time::sleep(APPLIED_POLL).await;

@@ -311,7 +311,10 @@ pub(super) async fn transfer_leader(
         return Err(CallError::not_found("node", &request.to_node.to_string()));
     }
     if among.is_empty() {
-        return Err(CallError::invalid("to_node", "hosts no other voter of this shard"));
+        return Err(CallError::invalid(
+            "to_node",
+            "no other voter of this shard is on that node",
+        ));
     }
     // Asleep it does not know who answers.
     shard.wake(TRANSFER_TIME_MAX).await?;
@@ -319,7 +322,7 @@ pub(super) async fn transfer_leader(
         // Not "try again elsewhere": this is the leader, and only the caller can choose another voter.
         return Err(CallError::invalid(
             "to_node",
-            "has no voter that responds to the leader; nothing was done",
+            "there is no voter that responds to the leader, so leadership was not transferred",
         ));
     };
     let ready_by = tokio::time::Instant::now() + PREPARE_TIMEOUT;
