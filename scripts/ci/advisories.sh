@@ -19,11 +19,12 @@ case ${1:-} in
         ;;
     pip)
         use_python_tools
+        # Without --strict, a package that cannot be looked up would pass.
         echo "== python/pyproject.toml"
-        pip-audit --progress-spinner off python || failed+=(python/pyproject.toml)
+        pip-audit --strict --progress-spinner off python || failed+=(python/pyproject.toml)
         for requirements in $(git ls-files '*requirements*.txt'); do
             echo "== $requirements"
-            pip-audit --progress-spinner off --requirement "$requirements" || failed+=("$requirements")
+            pip-audit --strict --progress-spinner off --requirement "$requirements" || failed+=("$requirements")
         done
         ;;
     *) fail "usage: scripts/ci/advisories.sh cargo|npm|pip" ;;
