@@ -188,7 +188,7 @@ impl Node {
             reconciler,
             streams,
         } = start::start(options, clock).await?;
-        if crate::status::is_gone(&engine) {
+        if status::is_gone(&engine) {
             tracing::error!(
                 "this node was decommissioned and serves nothing; stop it. The machine can join under a new number"
             );
