@@ -66,7 +66,8 @@ found() {
     for seed in ${CHAOS_SEEDS:-1 2 3}; do
         code=0
         chaos "$seed" --nodes $nodes --faults "$(faults "$bug")" --planted-bug "$bug" --json || code=$?
-        if failed_checks | grep -qxE "$(checks "$bug")"; then
+        # Not -q: grep would stop at the first match, and the broken pipe would count as no match.
+        if failed_checks | grep -xE "$(checks "$bug")" > /dev/null; then
             say "$bug: found with seed $seed by: $(failed_checks | paste -sd, -)"
             return 0
         fi
