@@ -189,7 +189,7 @@ impl Node {
             streams,
         } = start::start(options, clock).await?;
         if status::is_gone(&engine) {
-            tracing::error!(
+            tracing::warn!(
                 "this node was decommissioned and serves nothing; stop it. The machine can join under a new number"
             );
         }
