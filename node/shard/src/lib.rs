@@ -41,10 +41,8 @@ pub use machine::{Machine, Services};
 pub use membership::Follower;
 pub use ports::{
     ApplyObserver, CHECKPOINT_AUTHOR, CallKind, Clock, Frame, NoObserver, NoRemote, SnapshotFiles, StateStore, Storage,
-    Target, Transaction,
+    Target, Transaction, Transport, TransportError,
 };
-#[doc(hidden)]
-pub use ports::{Transport, TransportError};
 // Their released names.
 pub use ports::{Transport as Wire, TransportError as WireError};
 pub use propose::Proposal;
