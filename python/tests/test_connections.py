@@ -171,8 +171,9 @@ class Connections(unittest.TestCase):
                 self.send_error(407)
 
         with mock.patch.dict(os.environ, http_proxy=self.serve(handler=Refusing)):
-            with self.assertRaisesRegex(WaggleError, "the proxy refused"):
-                Gateway("http://127.0.0.2:9", "key", 60).request("/", None)
+            gateway = Gateway("http://127.0.0.2:9", "key", 60)
+        with self.assertRaisesRegex(WaggleError, "the proxy refused"):
+            gateway.request("/", None)
 
     def test_copies_share_a_connection_and_a_forked_process_does_not(self):
         gateway = Gateway(f"http://{self.serve()}", "key", 60)
