@@ -45,8 +45,12 @@ fn main() -> io::Result<()> {
             "Site.Offer",
             "Site.Shared",
             "Site.Terms",
+            "Sharing",
         ] {
             builder = builder.message_attribute(format!(".waggle.wire.v1.{message}"), "#[derive(Eq, Hash)]");
+        }
+        for message in ["Membership", "MembersChange", "ProjectEntry"] {
+            builder = builder.type_attribute(format!(".waggle.wire.v1.{message}"), "#[doc(hidden)]");
         }
         builder
             .btree_map(".waggle.wire.v1.Federation.AuthorNames")

@@ -16,7 +16,7 @@ const GROUPS: [(&str, &str); 7] = [
     ("Exchange files", "push pull share abhi"),
     (
         "Control access and data",
-        "tenant person repository audience key policy quota approval audit redaction hooks retention trash erase",
+        "tenant person project audience key policy quota approval audit redaction hooks retention trash erase",
     ),
     (
         "Run a cluster",

@@ -20,8 +20,12 @@ pub enum TeamCommand {
     /// List, invite, promote and remove people.
     #[command(subcommand)]
     Person(person::Verb),
-    /// Choose the repositories that a team shares.
-    #[command(subcommand)]
+    /// Choose the projects that a team shares, and who reads each.
+    #[doc(hidden)]
+    #[command(subcommand, alias = "repository")]
+    Project(project::Verb),
+    /// The subcommands of `project` that it had under its earlier name.
+    #[command(skip)]
     Repository(repository::Verb),
     /// Erase a memory, session, author or pattern from every node's files.
     Erase(erase::Args),
@@ -37,6 +41,7 @@ impl TeamCommand {
     pub fn run(self) -> ExitCode {
         let outcome = match self {
             Self::Person(verb) => person::run(&verb),
+            Self::Project(verb) => project::run(&verb),
             Self::Repository(verb) => repository::run(&verb),
             Self::Erase(args) => erase::run(&args),
             Self::Audience(verb) => audience::run(&verb),

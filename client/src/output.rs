@@ -1,6 +1,6 @@
 //! Data on stdout, as a table for people or as JSON for programs; progress and errors go to stderr.
 
-use std::io::{self, Write as _};
+use std::io::{self, IsTerminal as _, Write as _};
 
 use clap::ValueEnum;
 use serde_json::Value;
@@ -136,6 +136,16 @@ macro_rules! row {
     };
 }
 pub use row;
+
+/// Asks a question at the terminal. Without one, the answer is no.
+pub(crate) fn agrees(question: &str) -> bool {
+    if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
+        return false;
+    }
+    eprint!("{question}");
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer).is_ok() && matches!(answer.trim().to_lowercase().as_str(), "y" | "yes")
+}
 
 /// Reads a response as a type. `--json` prints the response itself, with any newer fields.
 pub fn decode<T: serde::de::DeserializeOwned>(response: &Value) -> anyhow::Result<T> {

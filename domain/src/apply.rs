@@ -124,6 +124,7 @@ fn apply_open(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry) -> Applied {
         tenant: entry.command.tenant().cloned(),
         ..Effects::default()
     };
+    let of_members = audit::members::activities(&*tables, &entry.command);
     let outcome = match approvals::execute(tables, stamp, entry, guard, &mut effects) {
         Ok(outcome) => outcome,
         Err(rejection) => Outcome::Rejected(rejection),
@@ -136,6 +137,9 @@ fn apply_open(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry) -> Applied {
     effects.changed.sort_unstable();
     effects.changed.dedup();
     audit::record(tables, stamp.wall, entry, &outcome, &effects);
+    if outcome == Outcome::Done {
+        audit::members::record(tables, stamp.wall, entry, of_members);
+    }
     Applied { outcome, effects }
 }
 

@@ -3,6 +3,8 @@
 pub mod approval;
 pub mod audit;
 pub mod erasure;
+#[doc(hidden)]
+pub mod members;
 pub mod permissions;
 pub mod policy;
 pub mod quota;

@@ -141,7 +141,7 @@ pub(crate) struct Auth {
     revoked: Cache<String, Duration>,
     unknown: Semaphore,
     /// Without sharing, the calls whose lookup ends first keep the threads busy while those of the same key run out of time.
-    lookups: SingleFlight<Result<wire::FindKeyReply, Fault>>,
+    lookups: SingleFlight<Result<CachedKey, Fault>>,
     oidc: OnceLock<Oidc>,
     /// Tenants that tokens named and that exist.
     tenants: Cache<String, ()>,
@@ -154,6 +154,13 @@ impl Auth {
         self.oidc
             .get()
             .is_some_and(|oidc| oidc.config.grants.iter().any(|grant| grant.permissions.is_some()))
+    }
+
+    /// Whether the groups of a provider's sign-in can be members of projects.
+    pub(crate) fn has_provider_groups(&self) -> bool {
+        self.oidc
+            .get()
+            .is_some_and(|oidc| claims::rechecks_groups(&oidc.config))
     }
 
     pub(crate) fn new(cluster: Arc<Cluster>, pepper: Secret, clock: Arc<dyn Clock>) -> Self {
@@ -213,11 +220,11 @@ impl Auth {
 
     /// The holder of a key whose secret was checked before.
     pub(crate) async fn caller_of_key_id(&self, id: &str) -> Result<Caller, Fault> {
-        let row = self.find(id).await?;
+        let CachedKey { reply: row, fetched } = self.find(id).await?;
         let info = row
             .key
             .ok_or_else(|| refused("the key behind this sign-in is gone; sign in again"))?;
-        let mut caller = self.holder(info).map_err(|(fault, _)| fault)?;
+        let mut caller = self.holder(info, fetched).map_err(|(fault, _)| fault)?;
         caller.identity.has_secret = row.secret_hash != waggle_domain::cluster::meta::ApiKey::NO_SECRET;
         Ok(caller)
     }
@@ -260,11 +267,9 @@ impl Auth {
             None => self.placement().await?.format,
         };
         if format >= FormatVersion::FOURTH.0 {
-            let stored = self
-                .people
-                .owners(&caller.tenant, [caller.principal.clone()].into())
-                .await?;
-            caller.identity.owner = stored.into_values().next().or(described);
+            let (stored, confirmed_at) = self.people.owner(&caller.tenant, &caller.principal).await?;
+            caller.identity.owner = stored.or(described);
+            caller.identity.confirmed_at = confirmed_at;
         }
         if let Some(owner) = caller
             .identity
@@ -345,7 +350,8 @@ impl Auth {
             }
         };
         let key = ApiKeyText::parse(text).map_err(|why| (refused(&why.to_string()), "malformed"))?;
-        let row = self.find(key.kid()).await.map_err(|fault| (fault, "unavailable"))?;
+        let found = self.find(key.kid()).await.map_err(|fault| (fault, "unavailable"))?;
+        let row = found.reply;
         let computed = key.keyed_hash(self.pepper.bytes());
         // An unknown id is compared with nothing at the same cost, and refused with the same words.
         let stored: &[u8] = if row.key.is_some() { &row.secret_hash } else { &[0; 32] };
@@ -357,11 +363,11 @@ impl Auth {
             ));
         };
         crate::trace::caller(&info.tenant_id, key.kid());
-        self.holder(info)
+        self.holder(info, found.fetched)
     }
 
     #[allow(clippy::result_large_err, reason = "its asynchronous callers return the same type")]
-    fn holder(&self, info: wire::KeyInfo) -> Result<Caller, (Fault, &'static str)> {
+    fn holder(&self, info: wire::KeyInfo, fetched: Duration) -> Result<Caller, (Fault, &'static str)> {
         let now = self.clock.wall().0;
         // Whenever that was: the time is that of the meta shard's leader, whose clock may be ahead of ours.
         if info.revoked_at.is_some() {
@@ -395,6 +401,7 @@ impl Auth {
             unlimited: info.unlimited,
             identity: Identity {
                 owner: info.owner.map(Arc::new),
+                confirmed_at: Some(fetched),
                 key_expires_at: info.expires_at,
                 ..Identity::default()
             },

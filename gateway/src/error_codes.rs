@@ -32,6 +32,7 @@ pub const ERROR_CODES: &[(&str, u16)] = &[
     ("limit_exceeded", 422),
     ("redaction_refused", 422),
     ("repository_not_listed", 422),
+    ("not_a_member", 422),
     ("rate_limited", 429),
     ("quota_exceeded", 429),
     ("internal_error", 500),

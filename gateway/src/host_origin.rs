@@ -13,7 +13,8 @@ use http::{HeaderMap, HeaderValue, Uri};
 use crate::fault::Fault;
 
 const ALLOWED_HEADERS: &str = "authorization, x-api-key, idempotency-key, if-match, content-type, accept, \
-                               mcp-protocol-version, mcp-method, mcp-name, mcp-session-id, last-event-id, waggle-user";
+                               mcp-protocol-version, mcp-method, mcp-name, mcp-session-id, last-event-id, waggle-user, \
+                               waggle-repository";
 const EXPOSED_HEADERS: &str = "www-authenticate, mcp-session-id, x-request-id, retry-after, etag";
 
 /// One name that a Host header may carry.

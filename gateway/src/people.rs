@@ -20,8 +20,9 @@ use waggle_proto::wire::{PeopleReply, PeopleRequest, PersonInfo};
 use crate::fault::Fault;
 use crate::route::{Cluster, MetaRpc as _};
 
-/// How long an owner is used without asking again. While the meta shard does not respond, the last known one stays.
-const FRESH: Duration = Duration::from_secs(3);
+/// How long an owner is used without asking again. While the meta shard does not respond, the last known one stays. A sign-in
+/// caches it for two more seconds, and its groups count for five.
+const FRESH: Duration = Duration::from_secs(2);
 const KEPT: Duration = Duration::from_secs(3_600);
 const LOOKUP_TIME_MAX: Duration = Duration::from_secs(1);
 /// A credential's use is written at most this often.
@@ -33,10 +34,18 @@ const WAITING_MAX: usize = 1_000;
 pub(crate) type Owners = BTreeMap<String, Arc<PersonInfo>>;
 type Author = (TenantId, String);
 
+#[derive(Clone)]
+struct Known {
+    asked_at: Duration,
+    /// When the last question was asked that got a response.
+    confirmed_at: Option<Duration>,
+    owner: Option<Arc<PersonInfo>>,
+}
+
 pub(crate) struct People {
     cluster: Arc<Cluster>,
     clock: Arc<dyn Clock>,
-    owners: Cache<Author, (Duration, Option<Arc<PersonInfo>>)>,
+    owners: Cache<Author, Known>,
     used: Mutex<BTreeMap<Author, Option<Person>>>,
 }
 
@@ -73,6 +82,22 @@ impl People {
         self.look_up(tenant, authors).await
     }
 
+    /// The same for one credential, with the time at which the meta shard last confirmed its owner.
+    pub(crate) async fn owner(
+        &self,
+        tenant: &TenantId,
+        author: &str,
+    ) -> Result<(Option<Arc<PersonInfo>>, Option<Duration>), Fault> {
+        if site_in(author).is_some() {
+            return Ok((None, None));
+        }
+        let mut found = self.look_up(tenant, [author.to_owned()].into()).await?;
+        Ok(match self.owners.get(&(tenant.clone(), author.to_owned())) {
+            Some(known) => (known.owner, known.confirmed_at),
+            None => (found.remove(author), None),
+        })
+    }
+
     /// An author of another site has only a name.
     async fn look_up(&self, tenant: &TenantId, authors: BTreeSet<String>) -> Result<Owners, Fault> {
         let (now, key) = (self.clock.monotonic(), |author: &String| {
@@ -82,10 +107,13 @@ impl People {
         for author in authors {
             let cached = self.owners.get(&key(&author));
             are_all_known &= cached.is_some();
-            if cached.as_ref().is_none_or(|(at, _)| now.saturating_sub(*at) >= FRESH) {
+            if cached
+                .as_ref()
+                .is_none_or(|known| now.saturating_sub(known.asked_at) >= FRESH)
+            {
                 asked.push(author.clone());
             }
-            found.extend(cached.and_then(|(_, owner)| Some((author, owner?))));
+            found.extend(cached.and_then(|known| Some((author, known.owner?))));
         }
         if asked.is_empty() {
             return Ok(found);
@@ -104,6 +132,7 @@ impl People {
         } else {
             Some(self.send(request).await?)
         };
+        let is_confirmed = reply.is_some();
         // A peer may have withdrawn a name.
         found.retain(|author, _| reply.is_none() || site_in(author).is_none() || !asked.contains(author));
         found.extend(
@@ -113,7 +142,18 @@ impl People {
                 .map(|(author, owner)| (author, Arc::new(owner))),
         );
         for author in &asked {
-            self.owners.insert(key(author), (now, found.get(author).cloned()));
+            let known = match self.owners.get(&key(author)) {
+                Some(earlier) if !is_confirmed => Known {
+                    asked_at: now,
+                    ..earlier
+                },
+                _ => Known {
+                    asked_at: now,
+                    confirmed_at: is_confirmed.then_some(now),
+                    owner: found.get(author).cloned(),
+                },
+            };
+            self.owners.insert(key(author), known);
         }
         Ok(found)
     }

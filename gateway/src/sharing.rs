@@ -10,6 +10,7 @@ use waggle_config::limits::KEYS_CACHED_MAX;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::people::PersonKind;
+use waggle_domain::governance::members::{Access, Entry, Projects};
 use waggle_domain::governance::repositories::Repositories;
 use waggle_proto::wire::PeopleRequest;
 
@@ -30,6 +31,8 @@ const ABSENCE_KEPT: i64 = 3_650 * Millis::DAY;
 #[derive(Default)]
 pub(crate) struct Sharing {
     pub(crate) repositories: Repositories,
+    /// Which projects have members, without the members. Only nodes decide on access.
+    pub(crate) projects: Projects,
     pub(crate) refuses_other_case: bool,
     pub(crate) has_redaction: bool,
     /// In lower case, the names that more than one person has.
@@ -49,6 +52,18 @@ impl Kind for Absences {
 }
 
 impl Sharing {
+    pub(crate) fn access(&self, project: &str) -> Access {
+        let narrowest = self.projects.narrowest(&self.repositories, project);
+        narrowest.map_or(Access::Open, |entry| entry.access)
+    }
+
+    /// The names of the restricted projects, which are no secret.
+    pub(crate) fn restricted(&self) -> Vec<String> {
+        let entries = self.projects.entries().map(|(_, entry)| entry);
+        let restricted = entries.filter(|entry| entry.access == Access::Restricted);
+        restricted.map(|entry| entry.name.clone()).collect()
+    }
+
     pub(crate) fn was_absent(&self, person: &str, at: Millis) -> bool {
         let own = self.absences.iter().filter(|stored| stored.name.ends_with(person));
         own.flat_map(|stored| &stored.value.0)
@@ -131,6 +146,7 @@ async fn fetch(app: &App, tenant: &TenantId) -> Result<Arc<Sharing>, Fault> {
     repositories.descriptions = found.descriptions;
     Ok(Arc::new(Sharing {
         repositories,
+        projects: found.projects.into_iter().map(Entry::from).collect(),
         refuses_other_case: found.refuses_other_case,
         has_redaction: found.has_redaction,
         common_names: found.common_names.into_iter().collect(),

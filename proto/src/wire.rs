@@ -1,6 +1,7 @@
 //! What travels between gateway, node and administrator, and its conversion from and to the domain.
 
 mod convert;
+mod members;
 mod permissions;
 
 #[allow(unused_qualifications, clippy::all, reason = "generated code")]

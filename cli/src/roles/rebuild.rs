@@ -218,6 +218,7 @@ impl NewCluster {
             rebuild.check_at_finish();
         }
         let (invited, keeps_access) = (rebuild.invited()?, rebuild.keeps_access());
+        let suspended = rebuild.settle_members()?;
         let has_administrators = rebuild.has_administrators();
         for (path, text) in [(dir.pepper(), pepper), (dir.cluster_secret(), secret)] {
             identity::write(&path, format!("{text}\n").as_bytes(), Access::Owner)?;
@@ -255,6 +256,7 @@ impl NewCluster {
             "paused_peers": counts.paused_peers,
             "sign_ins_kept": keeps_access,
             "need_invitations": Vec::from_iter(invited.iter().map(|(tenant, name)| json!({"tenant_id": tenant.as_str(), "name": name}))),
+            "suspended_projects": Vec::from_iter(suspended.iter().map(|(tenant, name)| json!({"tenant_id": tenant.as_str(), "name": name}))),
             "operator_key_file": dir.operator_key(),
             "pepper_file": dir.pepper(),
             "cluster_secret_file": dir.cluster_secret(),
@@ -274,6 +276,7 @@ impl NewCluster {
         } else {
             String::new()
         };
+        let members = members_notice(&suspended, keeps_access);
         let keys = if self.new_secrets {
             "The secrets are new, so no old API key works.\n"
         } else {
@@ -294,7 +297,7 @@ impl NewCluster {
         let text = format!(
             "Created cluster {} on node {} with {shards} data shards: {} tenants, {} memories.\n\
              Later erasures removed {} memories and revoked {} keys.{deleted}\n\
-             A new operator key is in {}, beside the pepper and the cluster secret.\n{keys}{peers}{sign_ins}\nNext: {next}.\n",
+             A new operator key is in {}, beside the pepper and the cluster secret.\n{keys}{peers}{sign_ins}{members}\nNext: {next}.\n",
             claimed.identity.cluster,
             id.0,
             counts.tenants,
@@ -322,6 +325,23 @@ fn sign_in_notice(invited: &BTreeSet<(TenantId, String)>) -> String {
             table(&["TENANT", "INVITED"], &rows)
         }
     )
+}
+
+fn members_notice(suspended: &[(TenantId, String)], keeps_access: bool) -> String {
+    let mut text = String::new();
+    if !keeps_access {
+        text += "\nA project that got members after the last backup is open again. Check `waggle project list` before people connect.\n";
+    }
+    if !suspended.is_empty() {
+        let rows = Vec::from_iter(
+            suspended
+                .iter()
+                .map(|(tenant, name)| vec![tenant.to_string(), name.clone()]),
+        );
+        text += "These projects admit nobody until you run `waggle project confirm --tenant-id TENANT`:\n";
+        text += &table(&["TENANT", "SUSPENDED"], &rows);
+    }
+    text
 }
 
 /// The report on a new cluster.

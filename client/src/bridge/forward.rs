@@ -28,6 +28,8 @@ pub(crate) struct Gateway {
     /// What `initialize` agreed on; later messages name it.
     version: OnceLock<String>,
     repository: Option<Project>,
+    /// The project in which hooks may record the answers.
+    recorded_in: Option<String>,
 }
 
 /// Why there is no answer of the gateway.
@@ -41,6 +43,7 @@ impl Gateway {
             credential,
             version: OnceLock::new(),
             repository: Project::here(),
+            recorded_in: super::repository::recorded_in(),
         }
     }
 
@@ -69,6 +72,10 @@ impl Gateway {
             .json(&message.body);
         for (name, value) in message.headers(self.version.get().map(String::as_str)) {
             request = request.header(name, value);
+        }
+        // Hooks record every answer in this repository, so the gateway leaves out what its readers must not see.
+        if let Some(project) = &self.recorded_in {
+            request = request.header("waggle-repository", crate::client::percent(project));
         }
         if ["initialize", "server/discover"].contains(&message.method()) {
             request = request.timeout(HANDSHAKE_TIME_MAX);

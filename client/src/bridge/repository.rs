@@ -7,6 +7,16 @@ use crate::project::Project;
 
 const STORING_TOOLS: [&str; 3] = ["store_node", "observe_conversation", "decompose_and_store"];
 
+/// The name that hooks record this directory's conversations under. A work tree without a remote has its folder's name, which the
+/// tenant may have listed.
+pub(super) fn recorded_in() -> Option<String> {
+    let project = Project::of(&std::env::current_dir().ok()?).ok()??;
+    let given = std::env::var("WAGGLE_PROJECT")
+        .ok()
+        .filter(|name| !name.trim().is_empty());
+    given.or_else(|| (!project.is_personal || project.is_work_tree).then_some(project.name))
+}
+
 /// Adds a sentence to the response to `request`, where one is due. The request itself is never changed.
 pub(super) fn annotate(project: &Project, request: &Value, response: &mut Value) {
     let given = request["params"]["arguments"]["project"].as_str().unwrap_or_default();

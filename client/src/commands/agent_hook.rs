@@ -243,6 +243,9 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
         (conversation.project, conversation.has_begun) = (here.clone(), true);
         conversation.save()?;
     }
+    if here.as_ref().is_some_and(|here| conversation.enter(here)) {
+        conversation.save()?;
+    }
     let Some(project) = conversation.project.clone() else {
         return Ok(());
     };
@@ -373,6 +376,9 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
         match conversation.unlocked(|| call_gateway(args, spool.clone(), event, wanted))? {
             Some(Ok(Recalled { name, pages, matches })) => {
                 readers = pages.first().map(|page| page.readers.clone()).unwrap_or_default();
+                if let Some(page) = pages.first() {
+                    conversation.restricted_projects.clone_from(&page.restricted_projects);
+                }
                 match (conversation.readers.as_str(), readers.as_str()) {
                     (_, "" | "nobody") => {}
                     _ if !is_resumed || session.is_empty() => conversation.readers.clone_from(&readers),

@@ -99,7 +99,7 @@ impl Common {
 
 #[derive(clap::Args)]
 struct Details {
-    /// All of their groups. Without a value, none.
+    /// All of their groups, which can be members of projects. Without a value, none.
     #[arg(long, value_delimiter = ',', num_args = 0..=1)]
     groups: Option<Vec<String>>,
     /// A key or sign-in that is theirs, as key:ID or user:SUBJECT. It can then read their personal memory.

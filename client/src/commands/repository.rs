@@ -1,12 +1,14 @@
-//! `waggle repository`: the repositories whose conversations a tenant shares.
+//! The list of the projects that a tenant shares, with their descriptions and other names. `waggle project` changes it.
 
 use anyhow::Result;
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::repositories::Repositories;
 
 use super::person::Common;
+use super::project::listing;
+use crate::client::Client;
 use crate::failure::{self, Failure};
 use crate::output::{decode, print_error, table};
 
@@ -29,9 +31,9 @@ pub enum Verb {
 pub struct Names {
     /// Such as sales, github.com/acme/api or 'github.com/acme/*'.
     #[arg(required = true, value_parser = name)]
-    names: Vec<String>,
+    pub(super) names: Vec<String>,
     #[command(flatten)]
-    common: Common,
+    pub(super) common: Common,
 }
 
 #[derive(clap::Args)]
@@ -78,7 +80,7 @@ impl Team {
     fn described(&self, name: &str, sentence: &str) -> Result<Vec<String>> {
         if !self.list().admits(name) {
             let failure = Failure::new(failure::NOT_FOUND, format!("{name:?} is not shared"));
-            return Err(failure.next("add it with `waggle repository add`").into());
+            return Err(failure.next("add it with `waggle project add`").into());
         }
         let mut all = self.descriptions.clone();
         all.retain(|one| {
@@ -91,90 +93,126 @@ impl Team {
         Ok(all)
     }
 
-    fn to_table(&self) -> String {
+    /// The list in the form of the route for projects, without members.
+    fn as_projects(&self) -> Value {
         let list = self.list();
-        let mut names = Vec::from_iter(self.repositories.iter().flatten().map(String::as_str));
-        for (name, _) in self.descriptions.iter().filter_map(|one| one.split_once('=')) {
-            if !names.iter().any(|listed| name_key(listed) == name_key(name)) {
-                names.push(name);
-            }
+        let mut projects = Vec::new();
+        for name in self.repositories.iter().flatten() {
+            let other_names = list.names_of(name).into_iter().filter(|other| *other != name_key(name));
+            projects.push(json!({
+                "name": name,
+                "listed": true,
+                "description": list.description(name),
+                "other_names": Vec::from_iter(other_names),
+            }));
         }
-        let mut rows = Vec::new();
-        for name in names {
-            rows.push(vec![name.to_owned(), String::new(), list.description(name).to_owned()]);
+        projects.into()
+    }
+
+    fn no_longer_shared(&self) -> String {
+        if self.no_longer_shared.is_empty() {
+            return String::new();
         }
-        for (name, project) in self.aliases.iter().filter_map(|alias| alias.split_once('=')) {
-            rows.push(vec![name.to_owned(), project.to_owned(), String::new()]);
-        }
-        let mut text = table(&["REPOSITORY", "USES THE MEMORY OF", "DESCRIPTION"], &rows);
-        text += match self.repositories {
-            Some(_) => "Conversations anywhere else are personal.\n",
-            None => "There is no list, so every repository is shared.\n",
-        };
-        if !self.no_longer_shared.is_empty() {
-            text += "\nNew work in these active projects is now personal. `waggle repository add` shares them again.\n";
-            text += &table(
-                &["NO LONGER SHARED"],
-                &Vec::from_iter(self.no_longer_shared.iter().map(|name| vec![name.clone()])),
-            );
-        }
-        text
+        let rows = Vec::from_iter(self.no_longer_shared.iter().map(|name| vec![name.clone()]));
+        format!(
+            "\nNew work in these active projects is now personal. `waggle project add` shares them again.\n{}",
+            table(&["NO LONGER SHARED"], &rows)
+        )
     }
 }
 
 /// A project's name, also from the address of a clone.
-fn name(text: &str) -> Result<String, String> {
+pub(super) fn name(text: &str) -> Result<String, String> {
     if !text.contains(':') {
         return Ok(text.trim_end_matches('/').trim_end_matches(".git").to_owned());
     }
     crate::project::Project::name_of_remote(text).ok_or_else(|| "give a name such as github.com/acme/api".to_owned())
 }
 
+/// One change of the list.
+pub(super) enum Change<'a> {
+    None,
+    Add(&'a [String]),
+    Remove(&'a [String]),
+    Rename(&'a Rename),
+    Describe(&'a Describe),
+}
+
+impl Rename {
+    pub(super) fn run(&self) -> Result<()> {
+        change_and_show(&self.common, &Change::Rename(self))
+    }
+}
+
+impl Describe {
+    pub(super) fn run(&self) -> Result<()> {
+        change_and_show(&self.common, &Change::Describe(self))
+    }
+}
+
 pub fn run(verb: &Verb) -> Result<()> {
-    let (Verb::List(common)
-    | Verb::Add(Names { common, .. })
-    | Verb::Remove(Names { common, .. })
-    | Verb::Describe(Describe { common, .. })
-    | Verb::Rename(Rename { common, .. })) = verb;
+    match verb {
+        Verb::List(common) => change_and_show(common, &Change::None),
+        Verb::Add(given) => change_and_show(&given.common, &Change::Add(&given.names)),
+        Verb::Remove(given) => change_and_show(&given.common, &Change::Remove(&given.names)),
+        Verb::Rename(given) => given.run(),
+        Verb::Describe(given) => given.run(),
+    }
+}
+
+pub(super) fn change_and_show(common: &Common, change: &Change<'_>) -> Result<()> {
     let (client, tenant) = common.connect()?;
+    let (response, text) = change_list(&client, tenant, change)?;
+    common.output.show(&response, || text)
+}
+
+/// Returns the tenant's settings with its projects, for programs and for people.
+pub(super) fn change_list(client: &Client, tenant: &str, change: &Change<'_>) -> Result<(Value, String)> {
     let mut response = client.get(&format!("/api/admin/team?tenant_id={tenant}"))?;
     let before: Team = decode(&response)?;
     let listed = before.repositories.clone().unwrap_or_default();
     let has = |list: &[String], name: &String| list.iter().any(|other| name_key(other) == name_key(name));
     let without = |names: &[String]| Vec::from_iter(listed.iter().filter(|name| !has(names, name)).cloned());
-    let change = match verb {
-        Verb::List(_) => None,
-        Verb::Describe(given) => Some(json!({"descriptions": before.described(&given.name, &given.description)?})),
-        Verb::Add(Names { names, .. }) => Some(json!({"repositories": ([without(names), names.clone()].concat())})),
-        Verb::Remove(Names { names, .. }) => {
+    let body = match change {
+        Change::None => None,
+        Change::Describe(given) => Some(json!({"descriptions": before.described(&given.name, &given.description)?})),
+        Change::Add(names) => Some(json!({"repositories": ([without(names), names.to_vec()].concat())})),
+        Change::Remove(names) => {
             if let Some(name) = names.iter().find(|name| !has(&listed, name)) {
                 let failure = Failure::new(failure::NOT_FOUND, format!("{name:?} is no entry of the list"));
-                return Err(failure.next("see `waggle repository list`").into());
+                return Err(failure.next("see `waggle project list`").into());
             }
             Some(json!({"repositories": without(names)}))
         }
-        Verb::Rename(Rename { old, new, .. }) => {
+        Change::Rename(Rename { old, new, .. }) => {
             Some(json!({"aliases": ([before.aliases, vec![format!("{new}={old}")]].concat())}))
         }
     };
-    if let Some(body) = change {
+    if let Some(body) = body {
         response = client.put(&format!("/api/admin/team/repositories?tenant_id={tenant}"), &body)?;
     }
-    if matches!(verb, Verb::Add(_) | Verb::Rename(_)) {
-        remind_of_peers(verb, &crate::peers::of_tenant(&client, tenant));
+    if matches!(change, Change::Add(_) | Change::Rename(_)) {
+        remind_of_peers(change, &crate::peers::of_tenant(client, tenant));
     }
     let team: Team = decode(&response)?;
-    common.output.show(&response, || team.to_table())
+    response["projects"] = match client.get(&format!("{}?tenant_id={tenant}", listing::PATH)) {
+        Ok(mut found) => found["projects"].take(),
+        // A gateway of an earlier release has no such route, and a cluster before format 4 has no people.
+        Err(error) if listing::is_unsupported(&error) => team.as_projects(),
+        Err(error) => return Err(error),
+    };
+    let projects = listing::to_table(&decode::<Vec<_>>(&response["projects"])?, team.repositories.is_some());
+    Ok((response, projects + &team.no_longer_shared()))
 }
 
 /// Each site has its own list, and its own share rules.
-fn remind_of_peers(verb: &Verb, peers: &[crate::peers::Peer]) {
+fn remind_of_peers(change: &Change<'_>, peers: &[crate::peers::Peer]) {
     if peers.is_empty() {
         return;
     }
     let names = Vec::from_iter(peers.iter().map(|peer| peer.name.as_str())).join(", ");
-    print_error(&match verb {
-        Verb::Rename(_) => {
+    print_error(&match change {
+        Change::Rename(_) => {
             format!("warning: the new name does not cross to other sites; run this command at {names} too")
         }
         _ => format!("note: a project crosses to {names} only if `waggle site share` covers it at both sites"),

@@ -104,6 +104,9 @@ pub fn export(args: Export) -> Result<()> {
     if is_empty {
         print_error("warning: that project has nothing that you can read; check its name");
     }
+    if args.project.is_none() {
+        warn_of_restricted(&client);
+    }
     let mut query: Vec<(&str, String)> = vec![("format", args.format), ("secrets", args.secrets)];
     for (name, value) in [
         ("project", args.project),
@@ -151,6 +154,18 @@ pub fn export(args: Export) -> Result<()> {
             }
             Ok(())
         }
+    }
+}
+
+/// A file has no members, so it gets a restricted project only by name.
+fn warn_of_restricted(client: &Client) {
+    // The export itself reports a gateway that does not respond.
+    let me = client.get("/api/me").unwrap_or_default();
+    if me["restricted_projects"].is_array() && me["kind"] != "restore" {
+        print_error(&format!(
+            "warning: this leaves out the restricted projects {}; a member can export each with --project",
+            me["restricted_projects"]
+        ));
     }
 }
 

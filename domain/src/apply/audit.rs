@@ -1,6 +1,7 @@
 //! Writes the audit chains: the event of every successful command, and the steps of [`Audit`].
 
 mod describe;
+pub(super) mod members;
 
 use crate::base::format::FormatVersion;
 use crate::base::id::{Item, TenantId};

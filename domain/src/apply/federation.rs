@@ -160,6 +160,11 @@ impl Records<'_, '_> {
         let mut arrived = BTreeSet::new();
         for shipped in &batch.records {
             let record = &shipped.record;
+            // A peer before format 8 may not know the exclusion. Its records must not fill the quarantine, which stops the feed.
+            if record.projects.iter().any(|project| sharing.excludes(project)) {
+                self.set_quarantine(site, peer, record.key, None);
+                continue;
+            }
             let refusal = check(self.tx.rows(), &self.state.site, site, &sharing, record).err();
             self.set_quarantine(site, peer, record.key, refusal);
             if refusal.is_none()

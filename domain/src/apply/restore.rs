@@ -16,6 +16,7 @@ use crate::base::id::{ErasedId, LinkId, MemoryId, Principal, TenantId, TurnId};
 use crate::base::time::{Millis, Stamp};
 use crate::cluster::meta::ApiKey;
 use crate::governance::approval::Status;
+use crate::governance::members::Projects;
 use crate::graph::change::ChangeKind;
 use crate::graph::memory::{Evidence, Memory};
 use crate::graph::removal::{Removal, RemovalCause, RemovalKey};
@@ -73,11 +74,12 @@ pub fn is_backed_up(key: &Key, row: &Row, only: Option<&TenantId>) -> bool {
     only.is_none() || only == owner
 }
 
-/// Whether a meta row must override its state in an older backup. A rotation ends a key by moving its expiry.
+/// Whether a meta row must override its state in an older backup. A rotation ends a key by moving its expiry, and a policy
+/// closes the projects that have members.
 pub fn is_revocation(row: &Row) -> bool {
     matches!(row, Row::ApiKey(key) if key.revoked_at.is_some() || key.expires_at.is_some())
         || matches!(row, Row::Person(person) if person.removed_at.is_some())
-        || matches!(row, Row::Policy(policy) if policy.is_deleted())
+        || matches!(row, Row::Policy(policy) if policy.is_deleted() || Projects::are_in(policy))
 }
 
 /// Visits the erasure records of a tenant. They never expire, so the newest set replaces all earlier ones.

@@ -24,6 +24,9 @@ impl FormatVersion {
     pub const SIXTH: Self = Self(6);
     /// A memory stores the facts of its line, and a rule can be linked to a prompt or copied to another scope.
     pub const SEVENTH: Self = Self(7);
+    /// A project can have members, and a rule can name any project.
+    #[doc(hidden)]
+    pub const EIGHTH: Self = Self(8);
 }
 
 impl fmt::Display for FormatVersion {
@@ -46,7 +49,7 @@ impl FormatRange {
     /// earliest, so that neighbouring releases work together.
     pub const SUPPORTED: Self = Self {
         lowest: FormatVersion::FIRST,
-        highest: FormatVersion::SEVENTH,
+        highest: FormatVersion::EIGHTH,
     };
     /// Of a node from before ranges were told.
     pub const FIRST: Self = Self {

@@ -11,7 +11,7 @@ pub struct Person {
     pub id: PersonId,
     pub name: String,
     pub kind: PersonKind,
-    /// Labels for administrators. They grant nothing.
+    /// A group can be a member of projects.
     pub groups: Vec<String>,
     pub created_at: Millis,
     /// While this is set, none of the credentials is accepted.

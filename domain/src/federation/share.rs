@@ -3,6 +3,7 @@
 use super::{Record, RecordKey, Rules};
 use crate::base::owner::person_of;
 use crate::base::scope::{name_key, namespace_of};
+use crate::governance::members::{Access, Projects};
 use crate::governance::policy::{Pattern, Policy};
 use crate::governance::repositories::ALL;
 
@@ -59,6 +60,8 @@ pub struct Sharing {
     peer: String,
     /// See [`TEAM_PREFIX`].
     has_team_rule: bool,
+    /// A restricted project crosses under no rule.
+    projects: Projects,
 }
 
 impl Sharing {
@@ -66,6 +69,7 @@ impl Sharing {
         Self {
             has_team_rule: policy.settings.contains_key(&format!("{TEAM_PREFIX}{peer}")),
             peer: peer.to_owned(),
+            projects: Projects::of(&policy),
             policy,
             setting: format!("{PREFIX}{peer}"),
         }
@@ -180,15 +184,50 @@ impl Sharing {
     }
 
     pub fn of_project(&self, project: &str) -> Share {
+        if self.excludes(project) {
+            return Share::default();
+        }
+        self.by_rules(project)
+    }
+
+    /// Whether a project is restricted, so that no rule applies to it.
+    #[doc(hidden)]
+    pub fn excludes(&self, project: &str) -> bool {
+        !self.projects.is_empty() && self.projects.access(&name_key(project)) == Access::Restricted
+    }
+
+    fn by_rules(&self, project: &str) -> Share {
         let bits = self.policy.resolve(&self.setting, &namespace_of(project)).unwrap_or(0);
         // "hr/Q1 reviews" is no path and so lives in `default`, but a rule for `hr/*` still restricts it.
         let (key, values) = (name_key(project), self.policy.settings.get(&self.setting));
         let by_name = Pattern::covering(&key)
             .filter(|pattern| pattern.to_string() != "*")
-            .find_map(|pattern| values?.get(&pattern));
-        // A personal project is shared only by a rule that names it, never by `*`.
-        let default = if person_of(&key).is_some() { 0 } else { bits };
-        Share::from_bits(bits & by_name.unwrap_or(&default))
+            .find_map(|pattern| values?.get_key_value(&pattern));
+        Share::from_bits(match by_name {
+            Some((pattern, own)) if pattern.is_project_name() => *own,
+            Some((_, own)) => bits & own,
+            // A personal project is shared only by a rule that names it, never by `*`.
+            None if person_of(&key).is_some() => 0,
+            None => bits,
+        })
+    }
+
+    /// What the stored rules would allow for a project, or for one that they name below it, if it had no members.
+    #[doc(hidden)]
+    pub fn by_rules_at(&self, project_key: &str) -> Share {
+        let mut bits = self.by_rules(project_key).bits() | self.by_rules_below(project_key).bits();
+        for (pattern, share) in self.rules() {
+            let text = pattern.to_string();
+            if text.strip_prefix(project_key).is_some_and(|rest| rest.starts_with('/')) {
+                bits |= share.bits();
+            }
+        }
+        Share::from_bits(bits)
+    }
+
+    /// For the projects below a name that have no rule of their own, for which a placeholder stands.
+    fn by_rules_below(&self, project_key: &str) -> Share {
+        self.by_rules(&format!("{project_key}/..."))
     }
 
     /// What all projects of a record allow for its kind.
@@ -215,8 +254,35 @@ impl Sharing {
         policy.settings.keys().filter_map(|name| name.strip_prefix(PREFIX))
     }
 
+    /// The rules in force: the stored ones, and exclusions for the restricted projects that they would cover.
     pub fn to_rules(&self) -> Rules {
-        self.rules().map(|(pattern, share)| (pattern.clone(), share)).collect()
+        let mut rules = Rules::new();
+        for (pattern, share) in self.rules() {
+            let text = pattern.to_string();
+            let is_excluded = self.excludes(text.strip_suffix("/*").unwrap_or(&text));
+            rules.insert(pattern.clone(), if is_excluded { Share::default() } else { share });
+        }
+        for (key, entry) in self.projects.entries() {
+            let all_below = Pattern::from_stored(format!("{key}/*"));
+            // Any project can have one below it whose name is no path, and which therefore follows `default`.
+            if self.by_rules_at(key).bits() | self.by_rules("").bits() == 0 {
+                continue;
+            }
+            if entry.access == Access::Restricted {
+                rules.insert(all_below, Share::default());
+            } else if key.rsplit_once('/').is_some_and(|(parent, _)| self.excludes(parent)) {
+                rules.entry(all_below).or_insert_with(|| self.by_rules_below(key));
+            }
+        }
+        rules
+    }
+
+    /// Whether a policy has a rule for a project without a namespace of its own.
+    pub(crate) fn names_projects(policy: &Policy) -> bool {
+        let shares = policy.settings.iter().filter(|(name, _)| name.starts_with(PREFIX));
+        shares
+            .flat_map(|(_, values)| values.keys())
+            .any(Pattern::is_project_name)
     }
 
     /// The patterns that a policy shares with any peer.
@@ -239,6 +305,7 @@ fn default_namespace() -> Pattern {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::governance::members::Entry;
 
     #[test]
     fn the_teams_lines_follow_their_own_rule_unless_it_is_older_or_default_is_excluded() {
@@ -259,6 +326,51 @@ mod tests {
             let stored = Sharing::new(sharing.into_policy(), "b");
             assert_eq!(stored.of_team().send, expected, "{older:?} {newer:?}");
             assert_eq!(stored.sends_names(), older.is_empty());
+        }
+    }
+
+    #[test]
+    fn a_restricted_project_crosses_under_no_rule_also_as_a_peer_reads_them() {
+        let entry = |(name, access): (&str, Access)| Entry {
+            name: name.to_owned(),
+            access,
+            ..Entry::default()
+        };
+        let entries = [
+            ("hr", Access::Restricted),
+            ("hr/jobs", Access::Open),
+            ("People Ops", Access::Restricted),
+            ("handbook", Access::ReadOnly),
+        ];
+        let mut policy = Policy::default();
+        Projects::from_iter(entries.map(entry)).store(&mut policy);
+        for (patterns, shared) in [
+            (&["*"][..], &["hr/jobs", "handbook", "R&D", "Customer Support"][..]),
+            (&["default"], &["R&D", "Customer Support"]),
+            (&["hr", "hr/pay", "People Ops", "R&D"], &["R&D"]),
+            (&["hr/*"], &["hr/jobs"]),
+        ] {
+            let mut ours = Sharing::new(policy.clone(), "b");
+            for pattern in patterns {
+                ours.add(Pattern::of_any_project(pattern).unwrap(), Share::from_bits(3));
+            }
+            let as_sent = Sharing::from_rules(ours.to_rules());
+            for project in [
+                "hr",
+                "hr/pay",
+                "hr/Q1 reviews",
+                "hr/jobs",
+                "People Ops",
+                "People Ops/2027",
+                "handbook",
+                "R&D",
+                "Customer Support",
+            ] {
+                let expected = Share::from_bits(if shared.contains(&project) { 3 } else { 0 });
+                let found = [&ours, &as_sent].map(|sharing| sharing.of_project(project));
+                assert_eq!(found, [expected; 2], "{project} under {patterns:?}");
+            }
+            assert_eq!(Sharing::new(ours.into_policy(), "b").rules().count(), patterns.len());
         }
     }
 

@@ -1,11 +1,13 @@
-//! Namespace permissions: what a restricted credential may read and write inside its tenant.
+//! What a caller may read and write inside its tenant: by its credential's rules, by who it is, and as a member of projects.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::base::owner::{PersonId, is_end_user};
 use crate::base::scope::{name_key, namespace_of};
-use crate::governance::policy::Pattern;
+use crate::governance::members::{Denial, Standings};
+use crate::governance::policy::{Pattern, is_project_name};
+use crate::governance::repositories::ALL;
 use crate::governance::viewer::Viewer;
 
 /// What a rule allows. Every right includes [`Right::Read`].
@@ -38,8 +40,12 @@ pub struct Permissions {
     rules: Arc<[(Right, String)]>,
     /// False if only the viewer limits the caller.
     has_rules: bool,
+    /// Whether a rule names a project that has no namespace of its own.
+    names_projects: bool,
     viewer: Option<Arc<Viewer>>,
     hides_end_users: bool,
+    /// `None` in a tenant without members.
+    standings: Option<Arc<Standings>>,
 }
 
 impl Permissions {
@@ -48,15 +54,47 @@ impl Permissions {
 
     /// Reads and normalises rules that a user wrote.
     pub fn parse<S: AsRef<str>>(rules: &[S]) -> Result<Self, String> {
+        Self::parse_by(rules, str::parse)
+    }
+
+    /// The same in format 8, in which a rule may name any project.
+    #[doc(hidden)]
+    pub fn parse_with_projects<S: AsRef<str>>(rules: &[S]) -> Result<Self, String> {
+        Self::parse_by(rules, Pattern::of_any_project)
+    }
+
+    fn parse_by<S: AsRef<str>>(rules: &[S], read: fn(&str) -> Result<Pattern, String>) -> Result<Self, String> {
         if !(1..=Self::RULES_MAX).contains(&rules.len()) {
             return Err(format!("{} rules; give 1 to {}", rules.len(), Self::RULES_MAX));
         }
         let mut parsed = Vec::new();
         for rule in rules {
             let (right, pattern) = split(rule.as_ref())?;
-            parsed.push((right, pattern.parse::<Pattern>()?.to_string()));
+            parsed.push((right, read(pattern)?.to_string()));
         }
         Ok(Self::of(parsed))
+    }
+
+    /// Lets each rule for `.all` select the lines without a project too, by a rule for the empty name. Only a new key gets these,
+    /// so that no existing one widens.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_team_lines(&self) -> Self {
+        let for_team = self.rules.iter().filter(|(_, pattern)| pattern == ALL);
+        self.union(&Self::of(for_team.map(|(right, _)| (*right, String::new()))))
+    }
+
+    /// [`Self::words`] without those that [`Self::with_team_lines`] has added.
+    #[doc(hidden)]
+    pub fn given_words(&self) -> Vec<String> {
+        let given = self.rules.iter().filter(|(_, pattern)| !pattern.is_empty());
+        Self::of(given.cloned()).words()
+    }
+
+    /// Whether a rule names a project that has no namespace of its own.
+    #[doc(hidden)]
+    pub fn names_projects(&self) -> bool {
+        self.names_projects
     }
 
     /// Reads the output of [`Self::words`]. Patterns are not validated again: that depends on Unicode tables, which change.
@@ -77,10 +115,12 @@ impl Permissions {
     fn of(rules: impl IntoIterator<Item = (Right, String)>) -> Self {
         let sorted: BTreeSet<(Right, String)> = rules.into_iter().collect();
         Self {
+            names_projects: sorted.iter().any(|(_, pattern)| is_project_name(pattern)),
             rules: sorted.into_iter().collect(),
             has_rules: true,
             viewer: None,
             hides_end_users: false,
+            standings: None,
         }
     }
 
@@ -89,9 +129,33 @@ impl Permissions {
         Self {
             rules: rules.map_or_else(Arc::default, |given| Arc::clone(&given.rules)),
             has_rules: rules.is_some(),
+            names_projects: rules.is_some_and(|given| given.names_projects),
             viewer: Some(Arc::clone(viewer)),
             hides_end_users: false,
+            standings: None,
         }
+    }
+
+    /// The same in a tenant whose projects have members.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_standings(mut self, standings: Option<Arc<Standings>>) -> Self {
+        self.standings = standings;
+        self
+    }
+
+    /// `None` in a tenant without members.
+    #[doc(hidden)]
+    pub fn standings(&self) -> Option<&Arc<Standings>> {
+        self.standings.as_ref()
+    }
+
+    /// Whether any restricted project is hidden.
+    #[doc(hidden)]
+    pub fn hides_restricted(&self) -> bool {
+        self.standings
+            .as_ref()
+            .is_some_and(|standings| standings.hidden().next().is_some())
     }
 
     /// The same for a coding agent that has named no end user, if `is_hiding`.
@@ -130,8 +194,21 @@ impl Permissions {
         Some(viewer.person.as_ref().map(PersonId::project))
     }
 
-    /// Whether a project is hidden because it is another person's or end user's.
+    /// Whether a project is hidden because it is restricted, or another person's or end user's.
     pub fn hides(&self, project_key: &str) -> bool {
+        self.as_member(Right::Read, project_key).is_err() || self.is_of_another(project_key)
+    }
+
+    /// The part of [`Self::decide`] that depends on members.
+    #[doc(hidden)]
+    pub fn as_member(&self, right: Right, project_key: &str) -> Result<(), Denial> {
+        match &self.standings {
+            Some(standings) => standings.decide(right, project_key),
+            None => Ok(()),
+        }
+    }
+
+    fn is_of_another(&self, project_key: &str) -> bool {
         // End users of a project whose name is no path fall into `default`. Reading that namespace does not reveal them.
         let is_stray_user = || {
             self.has_rules
@@ -140,6 +217,7 @@ impl Permissions {
                 && !self.allows(Right::Write, "default")
                 && !self.allows(Right::Read, "*")
                 && namespace_of(project_key) == "default"
+                && !self.allows_by_name(Right::Read, project_key)
         };
         let is_hidden = |viewer: &Viewer| !viewer.reads(project_key) || (viewer.end_user.is_none() && is_stray_user());
         self.viewer.as_deref().is_some_and(is_hidden) || (self.hides_end_users && is_end_user(project_key))
@@ -165,15 +243,48 @@ impl Permissions {
                 .any(|(granted, pattern)| (right == Right::Read || *granted == right) && covers(pattern, namespace))
     }
 
-    /// Whether `right` is granted in the namespace of a project.
+    /// Whether `right` is granted by a rule for a project that has no namespace of its own.
+    #[doc(hidden)]
+    pub fn allows_by_name(&self, right: Right, project_key: &str) -> bool {
+        // A rule for `hr/*` has never covered `hr/Q1 reviews`, which lives in `default`.
+        let grants = |(granted, pattern): &(Right, String)| {
+            (right == Right::Read || *granted == right) && covers(pattern, project_key) && is_project_name(pattern)
+        };
+        self.names_projects && self.rules.iter().any(grants)
+    }
+
+    /// Whether the caller has `right` in a project.
     pub fn allows_project(&self, right: Right, project: &str) -> bool {
-        !self.hides(&name_key(project)) && (!self.has_rules || self.allows(right, &namespace_of(project)))
+        self.decide(right, project).is_ok()
+    }
+
+    /// [`Self::allows_project`] with its reason. This is the one decision on who reads and writes a project.
+    #[doc(hidden)]
+    pub fn decide(&self, right: Right, project: &str) -> Result<(), Denial> {
+        let key = name_key(project);
+        self.as_member(right, &key)?;
+        if self.has_rules && !self.allows(right, &namespace_of(project)) && !self.allows_by_name(right, &key) {
+            return Err(Denial::Rules);
+        }
+        let is_read_only = || self.viewer.as_ref().is_some_and(|viewer| !viewer.writes(&key));
+        if self.is_of_another(&key) || (right == Right::Write && is_read_only()) {
+            return Err(Denial::Owner);
+        }
+        Ok(())
     }
 
     /// Whether these rules allow everything that `other` allows.
     pub fn includes(&self, other: &Self) -> bool {
         // A pattern covers the text of another exactly if it covers all of that one's namespaces.
-        other.rules.iter().all(|(right, pattern)| self.allows(*right, pattern))
+        let is_included = |(right, pattern): &(Right, String)| {
+            if is_project_name(pattern) {
+                let is_in_default = !pattern.ends_with("/*") && self.allows(*right, "default");
+                is_in_default || self.allows(*right, "*") || self.allows_by_name(*right, pattern)
+            } else {
+                self.allows(*right, pattern)
+            }
+        };
+        other.rules.iter().all(is_included)
     }
 
     /// What either allows.
@@ -258,6 +369,27 @@ mod tests {
         ] {
             assert_eq!(rules(own).includes(&rules(wanted)), expected, "{own} / {wanted}");
         }
+    }
+
+    #[test]
+    fn a_rule_can_name_any_project_and_no_earlier_rule_widens() {
+        let named = |rules: &[&str]| Permissions::parse_with_projects(rules).expect("rules");
+        let key = named(&["write=People Ops", "read=R&D/*", "read=hr/*", "read=.all"]);
+        for (project, before, after) in [
+            ("people ops", true, true),
+            ("People Ops/2027", false, false),
+            ("R&D/lasers", true, true),
+            ("Customer Support", false, false),
+            ("hr/Q1 reviews", false, false),
+            ("", false, true),
+        ] {
+            assert_eq!(key.allows_project(Right::Read, project), before, "{project}");
+            let new_key = key.with_team_lines();
+            assert_eq!(new_key.allows_project(Right::Read, project), after, "{project}");
+        }
+        assert_eq!(key.with_team_lines().given_words(), key.words());
+        assert!(key.includes(&named(&["read=R&D/a b"])) && rules("write=default").includes(&named(&["read=R&D"])));
+        assert!(!key.includes(&named(&["read=hr/Q1 reviews"])) && !key.includes(&key.with_team_lines()));
     }
 
     #[test]

@@ -11,6 +11,7 @@ use std::str::FromStr;
 use crate::base::format::FormatVersion;
 use crate::base::scope::{name_key, namespace_of};
 use crate::base::time::Millis;
+use crate::governance::members::{self, entry_name};
 
 /// A set of namespaces: `name`, `prefix/*` (the prefix itself and everything below it), or `*`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,6 +28,22 @@ impl Pattern {
         Self(String::new())
     }
 
+    /// Like parsing, but also takes a project whose name is no namespace, such as `People Ops`. Such a pattern needs format 8.
+    #[doc(hidden)]
+    pub fn of_any_project(text: &str) -> Result<Self, String> {
+        text.parse().or_else(|_: String| match entry_name(text) {
+            Ok(name) if text.trim().ends_with("/*") => Ok(Self(format!("{}/*", name_key(name)))),
+            Ok(name) => Ok(Self(name_key(name))),
+            Err(why) => Err(format!("'{}' {why}", text.escape_debug())),
+        })
+    }
+
+    /// Whether it names a project that has no namespace of its own.
+    #[doc(hidden)]
+    pub fn is_project_name(&self) -> bool {
+        is_project_name(&self.0)
+    }
+
     /// Every pattern that covers a namespace, the most specific first.
     pub fn covering(namespace: &str) -> impl Iterator<Item = Self> {
         let prefixes = std::iter::successors(Some(namespace), |path| Some(path.rsplit_once('/')?.0));
@@ -35,6 +52,12 @@ impl Pattern {
             .chain(["*".to_owned()])
             .map(Self)
     }
+}
+
+/// See [`Pattern::is_project_name`].
+pub(super) fn is_project_name(pattern: &str) -> bool {
+    let path = pattern.strip_suffix("/*").unwrap_or(pattern);
+    path != "*" && namespace_of(path) != path
 }
 
 impl FromStr for Pattern {
@@ -119,9 +142,14 @@ impl Policy {
         self.settings.contains_key(section)
     }
 
-    /// The number of values, which [`Self::VALUES_MAX`] limits.
+    /// The number of values, which [`Self::VALUES_MAX`] limits. The members of projects have limits of their own.
     pub fn value_count(&self) -> usize {
-        self.settings.values().flatten().count() + self.texts.values().flatten().count()
+        let numbers = self.settings.iter().map(|(name, values)| (name, values.len()));
+        let texts = self.texts.iter().map(|(name, values)| (name, values.len()));
+        let counted = numbers
+            .chain(texts)
+            .filter(|(name, _)| !name.starts_with(members::PREFIX));
+        counted.map(|(_, count)| count).sum()
     }
 
     /// Sets or removes one value.

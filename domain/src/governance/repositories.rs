@@ -9,6 +9,10 @@ pub const SECTION: &str = "repositories";
 /// In a call, stands for no project: what is stored there applies to every repository, and reaches no end user. A turn has no
 /// attribute to say so, which is why conversations are stored under this name itself.
 pub const ALL: &str = ".all";
+/// Takes what a service stores without a project at the endpoint for agents, in a tenant with a list. The team finds it in every
+/// project, and no end user or other site does. The name is no path, so the rules and policies of `default` apply to it.
+#[doc(hidden)]
+pub const THIS_SITE: &str = ".this site";
 
 /// A tenant's list. The default is no list, with which every project is shared.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -72,6 +76,7 @@ impl Repositories {
         let mut other_names = aliases.filter(|(_, target)| name_key(target) == key);
         person_of(&key).is_some()
             || is_end_user(&key)
+            || key == THIS_SITE
             || self.lists(&key)
             || other_names.any(|(name, _)| self.lists(&name_key(name)))
     }
@@ -112,7 +117,7 @@ pub fn personal_project(person: &PersonId, unlisted: &str) -> String {
 /// Whether a name can be that of a repository or another shared project.
 pub fn is_shared_name(project: &str) -> bool {
     let key = name_key(project);
-    !key.is_empty() && key != ALL && person_of(&key).is_none() && !is_end_user(&key)
+    !key.is_empty() && key != ALL && key != THIS_SITE && person_of(&key).is_none() && !is_end_user(&key)
 }
 
 /// Checks an entry of `shared`.

@@ -1,7 +1,7 @@
 //! The other projects that a call for one project covers.
 
 use crate::base::owner::is_end_user;
-use crate::governance::repositories::{ALL, Repositories};
+use crate::governance::repositories::{ALL, Repositories, THIS_SITE};
 use crate::state::tables::typed::TenantRows;
 
 impl TenantRows<'_> {
@@ -18,7 +18,11 @@ impl TenantRows<'_> {
             return Vec::new();
         }
         let mut keys = self.other_names(project_key);
-        keys.extend((project_key != ALL && self.project(ALL).is_some()).then(|| ALL.to_owned()));
+        for of_team in [ALL, THIS_SITE] {
+            if project_key != of_team && self.project(of_team).is_some() {
+                keys.push(of_team.to_owned());
+            }
+        }
         keys
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::base::scope::namespace_of;
+use crate::base::scope::{name_key, namespace_of};
 use crate::base::time::Stamp;
 use crate::federation::{PeerState, PeerView, Quarantined, Reach, Record, RecordKey};
 use crate::governance::policy::Pattern;
@@ -39,6 +39,9 @@ pub struct FeedState {
 
 impl FeedState {
     pub fn tracks(&self, project: &str) -> bool {
+        let key = name_key(project);
+        let mut by_name = Pattern::covering(&key);
         Pattern::covering(&namespace_of(project)).any(|pattern| self.tracked.contains(&pattern))
+            || by_name.any(|pattern| self.tracked.contains(&pattern) && pattern.is_project_name())
     }
 }

@@ -1,8 +1,10 @@
 //! The format that each command needs.
 
 use crate::base::format::FormatVersion;
-use crate::federation::Action;
+use crate::federation::{Action, Sharing};
 use crate::governance::erasure;
+use crate::governance::members::Projects;
+use crate::governance::policy::Pattern;
 use crate::graph::attributes::extension;
 use crate::graph::record::Record;
 use crate::graph::removal::RemovalKey;
@@ -20,6 +22,7 @@ impl Command {
     /// A command that gains a field must return the new format whenever that field is set: an older replica would drop it.
     pub fn min_format(&self) -> FormatVersion {
         match self {
+            _ if is_of_format_8(self) => FormatVersion::EIGHTH,
             _ if has_extension(self) => FormatVersion::SIXTH,
             _ if is_of_format_5(self) => FormatVersion::FIFTH,
             Self::CreateKey(key) if key.permissions.is_some() => FormatVersion::SECOND,
@@ -84,6 +87,21 @@ impl Command {
             Self::RequeueVectors(_) => FormatVersion::SECOND,
             Self::SplitAlias(_) => FormatVersion::SECOND,
         }
+    }
+}
+
+/// Whether a command brings in members, or a share rule for a project without a namespace of its own.
+fn is_of_format_8(command: &Command) -> bool {
+    match command {
+        Command::SetPolicy(_, policy) | Command::InstallPolicy(_, policy) => {
+            Projects::are_in(policy) || Sharing::names_projects(policy)
+        }
+        Command::Federate(federate) => match &federate.action {
+            Action::NoteRules(Some(rules)) => rules.keys().any(Pattern::is_project_name),
+            Action::NotePull(pull) => pull.rules.keys().any(Pattern::is_project_name),
+            _ => false,
+        },
+        _ => false,
     }
 }
 

@@ -72,9 +72,11 @@ pub(super) fn caller_of(config: &OidcConfig, claims: &Value) -> Result<Caller, T
         } as u32,
         ..PersonInfo::default()
     };
+    let provider_groups = groups.iter().filter(|_| rechecks_groups(config));
     let caller = Caller {
         identity: Identity {
             owner: Some(owner.into()),
+            provider_groups: provider_groups.map(|group| (*group).to_owned()).collect(),
             ..Identity::default()
         },
         // Rate limits and cursors follow the user across token renewals. The id of an API key has no colon.
@@ -91,6 +93,11 @@ pub(super) fn caller_of(config: &OidcConfig, claims: &Value) -> Result<Caller, T
             .map(|grant| (grant.scopes, grant.permissions.clone()))
             .collect(),
     ))
+}
+
+/// Only a grant that names a group makes the gateway ask the provider again. Without one, groups would last as long as a sign-in.
+pub(super) fn rechecks_groups(config: &OidcConfig) -> bool {
+    config.grants.iter().any(|grant| grant.group.is_some())
 }
 
 /// The client of a token that was issued to a service and not to a person: it is its own subject, or Entra ID, Auth0 or

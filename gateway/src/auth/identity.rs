@@ -2,13 +2,16 @@
 
 use std::borrow::Cow;
 use std::sync::Arc;
+use std::time::Duration;
 
 use http::HeaderMap;
 use waggle_config::limits::SCOPE_PART_BYTES_MAX;
+use waggle_domain::base::id::TenantId;
 use waggle_domain::base::owner::{PERSONAL, PersonId, is_end_user};
 use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::people::PersonKind;
+use waggle_domain::governance::members::Member;
 use waggle_proto::wire::{self, PersonInfo};
 
 use super::Caller;
@@ -16,11 +19,27 @@ use crate::fault::Fault;
 
 /// Confines a request to one end user. Its value is that user's project, percent-encoded.
 const USER_HEADER: &str = "waggle-user";
+/// Names the repository in which hooks may record the answers. Its value is percent-encoded.
+const REPOSITORY_HEADER: &str = "waggle-repository";
+/// A person who has left a group is a member through it for no longer than this.
+const GROUPS_AGE_MAX: Duration = Duration::from_secs(5);
 const EXPIRY_NOTICE: i64 = 7 * Millis::DAY;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Identity {
     pub(crate) owner: Option<Arc<PersonInfo>>,
+    /// When the meta shard last confirmed the owner's groups, on the monotonic clock.
+    pub(crate) confirmed_at: Option<Duration>,
+    /// That was too long before this request began.
+    pub(crate) are_groups_unconfirmed: bool,
+    /// The groups that the identity provider names for this sign-in.
+    pub(crate) provider_groups: Vec<String>,
+    /// An operator calls on another tenant, and is a member of nothing there.
+    pub(crate) is_visitor: bool,
+    /// The repository in which the caller's bridge runs.
+    pub(crate) repository: Option<String>,
+    /// The projects in which the result will be recorded or filed. It then has nothing of any other restricted project.
+    pub(crate) destinations: Vec<String>,
     pub(crate) key_expires_at: Option<i64>,
     /// The project of the end user for whom the call is made.
     pub(crate) end_user: Option<String>,
@@ -40,7 +59,53 @@ pub(crate) struct Identity {
     pub(crate) grant_end: Option<(Millis, Millis)>,
 }
 
-pub(super) fn end_user(headers: &HeaderMap) -> Result<Option<String>, Fault> {
+impl Identity {
+    /// Completes a cached identity for one request, which began at `now` on the monotonic clock.
+    pub(super) fn begin_request(&mut self, headers: &HeaderMap, now: Duration) -> Result<(), Fault> {
+        self.end_user = end_user(headers)?;
+        self.repository = repository(headers)?;
+        self.are_groups_unconfirmed = self
+            .confirmed_at
+            .is_none_or(|at| now.saturating_sub(at) > GROUPS_AGE_MAX);
+        Ok(())
+    }
+
+    fn membership(&self) -> wire::Membership {
+        let mut member_as = Vec::new();
+        if let Some(owner) = self.owner.as_ref().filter(|_| !self.is_visitor) {
+            member_as.push(owner.id.clone());
+            for group in owner.groups.iter().filter(|_| !self.are_groups_unconfirmed) {
+                member_as.push(Member::Group(name_key(group)).to_string());
+            }
+            for group in &self.provider_groups {
+                member_as.push(Member::ProviderGroup(group.clone()).to_string());
+            }
+        }
+        wire::Membership {
+            member_as,
+            are_groups_unconfirmed: self.are_groups_unconfirmed && !self.is_visitor,
+            destinations: self.destinations.clone(),
+        }
+    }
+}
+
+fn repository(headers: &HeaderMap) -> Result<Option<String>, Fault> {
+    let mut values = headers.get_all(REPOSITORY_HEADER).iter();
+    let Some(value) = values.next() else {
+        return Ok(None);
+    };
+    let name = percent_encoding::percent_decode(value.as_bytes())
+        .decode_utf8()
+        .unwrap_or_default();
+    if values.next().is_none() && name.len() <= SCOPE_PART_BYTES_MAX && !name.trim().is_empty() {
+        return Ok(Some(name.into_owned()));
+    }
+    let what =
+        format!("the header Waggle-Repository must be one project's name of at most {SCOPE_PART_BYTES_MAX} bytes");
+    Err(Fault::validation("Waggle-Repository", what))
+}
+
+fn end_user(headers: &HeaderMap) -> Result<Option<String>, Fault> {
     let mut values = headers.get_all(USER_HEADER).iter();
     let Some(value) = values.next() else {
         return Ok(None);
@@ -93,7 +158,16 @@ impl Caller {
             end_user: self.identity.end_user.as_deref().map(name_key).unwrap_or_default(),
             hides_end_users: self.identity.hides_end_users,
             is_privileged: self.identity.is_privileged || self.kind() == Some(PersonKind::Restore),
+            membership: Some(self.identity.membership()),
         }
+    }
+
+    /// The same caller on a tenant that an admin call has selected.
+    pub(crate) fn on_tenant(&self, tenant: &TenantId) -> Self {
+        let mut caller = self.clone();
+        caller.identity.is_visitor |= *tenant != self.tenant;
+        caller.tenant = tenant.clone();
+        caller
     }
 
     /// Replaces the alias of the personal project, and gives an end user's call that user's project.

@@ -18,24 +18,25 @@ const STALE: Duration = KEY_CACHE_AGE_MAX;
 const LOOK_EVERY: Duration = Duration::from_millis(300);
 const UNKNOWN_WAIT_MAX: Duration = Duration::from_secs(5);
 
+#[derive(Clone)]
 pub(super) struct CachedKey {
-    reply: wire::FindKeyReply,
-    fetched: Duration,
+    pub(super) reply: wire::FindKeyReply,
+    pub(super) fetched: Duration,
 }
 
 impl Auth {
-    pub(super) async fn find(&self, kid: &str) -> Result<wire::FindKeyReply, Fault> {
+    pub(super) async fn find(&self, kid: &str) -> Result<CachedKey, Fault> {
         if let Some(row) = self.rows.get(kid) {
             let age = self.clock.monotonic().saturating_sub(row.fetched);
             metrics::gauge!("waggle_auth_key_cache_age_seconds").set(age.as_secs_f64());
             if age < FRESH {
-                return Ok(row.reply.clone());
+                return Ok(CachedKey::clone(&row));
             }
         }
         self.lookups.run(kid, Box::pin(self.look_up(kid))).await
     }
 
-    async fn look_up(&self, kid: &str) -> Result<wire::FindKeyReply, Fault> {
+    async fn look_up(&self, kid: &str) -> Result<CachedKey, Fault> {
         let Some(row) = self.rows.get(kid) else {
             let late = || {
                 Fault::unavailable(
@@ -53,16 +54,16 @@ impl Auth {
         }
         // What is known may be used for a moment more; nobody waits longer than that for news.
         match tokio::time::timeout((STALE - age) / 2, self.ask(kid)).await {
-            Ok(Ok(reply)) => Ok(reply),
+            Ok(Ok(found)) => Ok(found),
             // By the clock of now: the question took its time.
             Ok(Err(fault)) if self.clock.monotonic().saturating_sub(row.fetched) >= STALE => Err(fault),
-            Ok(Err(_)) | Err(_) => Ok(row.reply.clone()),
+            Ok(Err(_)) | Err(_) => Ok(CachedKey::clone(&row)),
         }
     }
 
     /// Asks the leader of the meta shard, or its replicas while it has none: nobody can revoke a key then, and the shards that have
     /// a leader go on.
-    async fn ask(&self, kid: &str) -> Result<wire::FindKeyReply, Fault> {
+    async fn ask(&self, kid: &str) -> Result<CachedKey, Fault> {
         let asked_at = self.clock.monotonic();
         let reply = tokio::select! {
             biased;
@@ -74,7 +75,10 @@ impl Auth {
             return Err(Fault::unavailable(why, Duration::from_secs(5)));
         }
         self.keep(kid, &reply, asked_at);
-        Ok(reply)
+        Ok(CachedKey {
+            reply,
+            fetched: asked_at,
+        })
     }
 
     /// Completes once the meta shard has no leader and a replica has the key. A miss proves nothing: the replica may lack

@@ -20,6 +20,7 @@ pub(super) enum Presented<'a> {
 
 impl App {
     pub(crate) async fn authenticate(&self, headers: &HeaderMap, path: &str) -> Result<Caller, Fault> {
+        let began = self.clock.monotonic();
         let (method, outcome) = match (presented(headers), self.auth.oidc()) {
             (Presented::Token(token), _) if token.starts_with(crate::oauth::ACCESS_PREFIX) => {
                 ("oauth", crate::oauth::check(self, token, path).await)
@@ -35,7 +36,7 @@ impl App {
         metrics::counter!("waggle_auth_attempts_total", "method" => method, "outcome" => result, "reason" => reason)
             .increment(1);
         let mut caller = outcome.map_err(|(fault, _)| fault)?;
-        caller.identity.end_user = super::identity::end_user(headers)?;
+        caller.identity.begin_request(headers, began)?;
         Ok(caller)
     }
 }

@@ -7,11 +7,12 @@ use rmcp::ErrorData;
 use rmcp::model::{CallToolRequestParams, CallToolResult, Tool, ToolAnnotations};
 use serde_json::{Value, json};
 use waggle_domain::base::owner::person_of;
+use waggle_domain::governance::members::Access;
 
-use crate::arguments::Surface;
 use crate::auth::Caller;
 use crate::fault::Fault;
-use crate::ops::{Request, execute, registry};
+use crate::ops::{Endpoint, Request, execute, registry};
+use crate::sharing::Sharing;
 use crate::state::App;
 
 pub(super) const INSTRUCTIONS: &str = "The team's long-term memory: decisions, facts and earlier conversations. Search, then \
@@ -55,6 +56,7 @@ pub(super) struct Research<'a> {
     pub(super) request_id: &'a str,
     pub(super) base_url: String,
     pub(super) uri: &'a http::Uri,
+    pub(super) sharing: Arc<Sharing>,
 }
 
 fn list<'a>(value: &'a Value, name: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
@@ -69,12 +71,16 @@ fn title(text: &str) -> String {
     crate::response::shorten(text, TITLE_BYTES).0
 }
 
-fn marked(project: &str, title: &str) -> String {
-    let mark = person_of(project).map_or("", |_| "[personal] ");
-    format!("{mark}{title}")
-}
-
 impl Research<'_> {
+    fn marked(&self, project: &str, title: &str) -> String {
+        let mark = match person_of(project) {
+            Some(_) => "[personal] ",
+            None if self.sharing.access(project) == Access::Restricted => "[members only] ",
+            None => "",
+        };
+        format!("{mark}{title}")
+    }
+
     pub(super) async fn call(&self, request: CallToolRequestParams) -> Result<CallToolResult, ErrorData> {
         let arguments = Value::Object(request.arguments.unwrap_or_default());
         let (tool, result) = match &*request.name {
@@ -98,7 +104,7 @@ impl Research<'_> {
     async fn run(&self, operation: &str, arguments: Value) -> Result<Value, Fault> {
         let entry = registry::find(operation).ok_or_else(Fault::internal)?;
         let mut request = Request::new(
-            Surface::Rest,
+            Endpoint::RESEARCH,
             arguments.as_object().cloned().unwrap_or_default(),
             self.request_id.to_owned(),
         );
@@ -119,7 +125,7 @@ impl Research<'_> {
     }
 
     fn memory(&self, node: &Value) -> Value {
-        json!({"id": node["id"], "title": marked(text(node, "project"), text(node, "label")), "url": self.link(&[("memory", text(node, "id"))]), "text": node["content"]})
+        json!({"id": node["id"], "title": self.marked(text(node, "project"), text(node, "label")), "url": self.link(&[("memory", text(node, "id"))]), "text": node["content"]})
     }
 
     fn conversation(&self, project: &str, session: &str) -> String {
@@ -139,7 +145,7 @@ impl Research<'_> {
             let [id, project, session, said] =
                 ["turn_id", "project", "session_id", "text"].map(|name| text(turn, name));
             Some(
-                json!({"id": format!("{TURN}{id}:{project}"), "title": marked(project, &title(said)), "url": self.conversation(project, session), "text": said}),
+                json!({"id": format!("{TURN}{id}:{project}"), "title": self.marked(project, &title(said)), "url": self.conversation(project, session), "text": said}),
             )
         };
         Ok(json!({"results": list(&found, "fusion_hits").filter_map(result).collect::<Vec<_>>()}))

@@ -19,13 +19,13 @@ use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
 use super::{defaults, research};
-use crate::arguments::{Arguments, Surface};
+use crate::arguments::Arguments;
 use crate::auth::Caller;
 use crate::fault::Fault;
 use crate::http::request::{base_url, checked_request_id, idempotency_key};
 use crate::mcp::policy;
 use crate::mcp::schema::{self, INSTRUCTIONS};
-use crate::ops::{Entry, Request, ToolSet, agent, execute, registry};
+use crate::ops::{Endpoint, Entry, Request, ToolSet, agent, execute, registry};
 use crate::response::Fitted;
 use crate::state::App;
 use crate::trace::{self, Trace};
@@ -95,6 +95,16 @@ fn is_modern(context: &RequestContext<RoleServer>) -> bool {
 }
 
 impl Mcp {
+    fn endpoint(&self) -> Endpoint {
+        if self.is_research {
+            Endpoint::RESEARCH
+        } else if self.set == ToolSet::Agent {
+            Endpoint::AGENT
+        } else {
+            Endpoint::MCP
+        }
+    }
+
     async fn run_tool(
         &self,
         tool: &'static Entry,
@@ -115,17 +125,12 @@ impl Mcp {
                 }
             };
             trace::parent(meta("traceparent"));
-            let surface = if self.set == ToolSet::Agent {
-                Surface::Agent
-            } else {
-                Surface::Mcp
-            };
             Ok(Request {
                 base_url: base_url(&self.app, asked.parts),
                 bounded,
                 defaults: defaults::of(&asked.parts.uri)?,
                 read_after: meta("waggle/readAfter").map(str::to_owned),
-                ..Request::new(surface, arguments, request_id(context, asked)?)
+                ..Request::new(self.endpoint(), arguments, request_id(context, asked)?)
             })
         };
         Ok(execute(&self.app, asked.caller, tool, request).await?.content)
@@ -134,7 +139,11 @@ impl Mcp {
     /// Runs an operation without arguments or token budget, for a resource or a completion.
     async fn read(&self, operation: &str, asked: &Asked<'_>) -> Result<Fitted, Fault> {
         let entry = registry::find(operation).ok_or_else(Fault::internal)?;
-        let request = Request::new(Surface::Rest, Arguments::new(), asked.request_id.to_owned());
+        let request = Request::new(
+            self.endpoint().unbudgeted(),
+            Arguments::new(),
+            asked.request_id.to_owned(),
+        );
         Ok(Box::pin(execute(&self.app, asked.caller, entry, ready(Ok(request))))
             .await?
             .content)
@@ -255,7 +264,10 @@ impl ServerHandler for Mcp {
         // The library runs a call in a task of its own.
         let trace = asked.parts.extensions.get::<Option<Trace>>().cloned().flatten();
         if self.is_research {
+            // It only marks titles, and the search itself reports a failure.
+            let sharing = self.app.sharing.of(&self.app, &asked.caller.tenant).await;
             let research = research::Research {
+                sharing: sharing.unwrap_or_default(),
                 app: &self.app,
                 caller: asked.caller,
                 request_id: asked.request_id,

@@ -6,7 +6,8 @@ use waggle_domain::base::kind::{Confidence, Kind, Role};
 use waggle_domain::base::owner::person_of;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
-use waggle_domain::governance::repositories::ALL;
+use waggle_domain::governance::members::Access;
+use waggle_domain::governance::repositories::{ALL, THIS_SITE};
 use waggle_domain::graph::attributes::{Audience, Placement, Provenance};
 use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::state::curation::{PINNED, TAG};
@@ -153,13 +154,18 @@ impl Lines<'_> {
         // This keeps an agent from repeating a line where colleagues read.
         let is_personal = person_of(&scope.project).is_some();
         let mut marks = Vec::from_iter(is_personal.then(|| "personal".to_owned()));
+        if let Some(sharing) = &self.names.sharing
+            && sharing.access(&scope.project) == Access::Restricted
+        {
+            marks.push("members only".to_owned());
+        }
         let Some(call) = self.names.scope else { return marks };
         let project = if scope.project.is_empty() && is_for_team {
             ALL
         } else {
             &scope.project
         };
-        if !is_personal && !project.is_empty() && name_key(project) != call.project_key() {
+        if !is_personal && !project.is_empty() && project != THIS_SITE && name_key(project) != call.project_key() {
             marks.push(format!("project {}", as_mark(project)));
         }
         // Hooks give the name of a coding client, which tells apart no work unless the caller is an agent with a name.

@@ -1,5 +1,7 @@
 //! People in responses, and whose words a text is.
 
+use std::sync::Arc;
+
 use waggle_domain::base::kind::Confidence;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::graph::attributes::Provenance;
@@ -9,6 +11,7 @@ use waggle_proto::wire;
 use super::output;
 use crate::auth::Caller;
 use crate::people::Owners;
+use crate::sharing::Sharing;
 
 output! {
     #[derive(serde::Deserialize)]
@@ -93,6 +96,8 @@ pub(crate) struct Names<'a> {
     owners: Owners,
     /// That of a tool's call. Lines then name a project or an agent that differs from it.
     pub(crate) scope: Option<&'a Scope>,
+    /// Set for a tool's call. Lines then say if only members read them.
+    pub(crate) sharing: Option<Arc<Sharing>>,
 }
 
 impl<'a> Names<'a> {
@@ -101,6 +106,7 @@ impl<'a> Names<'a> {
             reader,
             owners,
             scope: None,
+            sharing: None,
         }
     }
 

@@ -13,6 +13,8 @@ pub(crate) mod moves;
 pub(crate) mod nodes;
 pub(crate) mod plan_cluster;
 pub(crate) mod policy;
+pub(crate) mod project_members;
+pub(crate) mod projects;
 pub(crate) mod quotas;
 pub(crate) mod restore_tenant;
 pub(crate) mod retention;

@@ -147,6 +147,9 @@ impl Operation for DecideApproval {
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let id = number("id", &self.id.0)?;
+        if self.decision == Decision::Approve {
+            refuse_if_own(cx, id).await?;
+        }
         let request = wire::DecideApprovalRequest {
             context: None,
             id,
@@ -156,6 +159,35 @@ impl Operation for DecideApproval {
         let reply = cx.send(request).await?;
         one(cx, &reply, id)
     }
+}
+
+/// A node learns only some of the caller's credentials, so the owners of the two are compared here.
+async fn refuse_if_own(cx: &Context<'_>, id: u64) -> Result<(), Fault> {
+    let Some(own) = cx.caller.identity.owner.as_ref().filter(|own| !own.id.is_empty()) else {
+        return Ok(());
+    };
+    let approvals = decode(&cx.send(wire::ApprovalsRequest::default()).await?)?;
+    // Apply refuses the very same credential.
+    let is_open = |one: &&domain::Approval| one.status == Status::Pending && one.requester.0 != cx.caller.principal;
+    let Some(approval) = approvals.find(id).filter(is_open) else {
+        return Ok(());
+    };
+    let request = wire::PeopleRequest {
+        tenant: cx.tenant().to_owned(),
+        authors: vec![approval.requester.0.clone()],
+        ..Default::default()
+    };
+    if cx
+        .send_meta(request)
+        .await?
+        .owners
+        .values()
+        .any(|owner| owner.id == own.id)
+    {
+        let what = "id: a write cannot be approved by its requester, under any credential; ask another administrator";
+        return Err(Fault::validation("id", what));
+    }
+    Ok(())
 }
 
 impl Operation for StreamApprovals {

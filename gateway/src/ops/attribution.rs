@@ -35,6 +35,9 @@ impl Context<'_> {
             }
         }
         let mut names = Names::new(self.caller, owners);
+        if self.entry.is_tool && self.caller.identity.end_user.is_none() {
+            names.sharing = self.app.sharing.of(self.app, &self.caller.tenant).await.ok();
+        }
         // The page and the hooks serve one project.
         if self.entry.is_tool && self.entry.field("project").is_some() && self.caller.identity.end_user.is_none() {
             names.scope = Some(&self.scope);

@@ -2,6 +2,7 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::owner::is_end_user;
 use waggle_domain::base::scope::name_key;
+use waggle_domain::governance::repositories::is_shared_name;
 use waggle_domain::graph::attributes::Provenance;
 use waggle_language::extract::first_words;
 
@@ -13,15 +14,15 @@ use crate::route::Call;
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct ChangeScope {
     node_id: Id,
-    /// `.all` for the whole team, or `.personal` for the caller's own preference
+    /// A project to move it to, `.all` for the whole team, or `.personal` for the caller's own preference
     project: Text<SCOPE_PART_BYTES_MAX>,
 }
 
 impl Operation for ChangeScope {
     type Output = Stored;
-    const TITLE: &str = "Apply a line to every repository";
-    const DESCRIPTION: &str =
-        "The line keeps its kind, pin and origin. Whoever cannot read the new scope keeps the original.";
+    const TITLE: &str = "Move a line, or apply it to every repository";
+    const DESCRIPTION: &str = "The line keeps its kind, pin and origin. A move to a project takes along what it replaced, and \
+                               deletes the originals; out of a private project, it retires the line and leaves its history. With .all or .personal, whoever cannot read that keeps the original.";
     const EFFECT: Effect = Effect::IdempotentWrite;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
@@ -29,10 +30,18 @@ impl Operation for ChangeScope {
             .caller
             .person()
             .is_some_and(|person| person.project() == self.project.0);
-        if !cx.call.is_for_team && !is_personal {
-            return Err(Fault::validation("project", "give .all or .personal"));
+        let moves = !cx.call.is_for_team && !is_personal;
+        // A person's write to a project that they cannot share becomes personal, which would take the note from the team.
+        if moves && !is_shared_name(&self.project.0) {
+            let what = "give .all, .personal, or a shared project to which you may write";
+            return Err(Fault::validation("project", what));
         }
-        cx.require_format(FormatVersion::SEVENTH).await?;
+        let format = if moves {
+            FormatVersion::EIGHTH
+        } else {
+            FormatVersion::SEVENTH
+        };
+        cx.require_format(format).await?;
         let request = wire::GetRequest {
             context: None,
             what: wire::list_request::What::Memories.into(),
@@ -69,6 +78,7 @@ impl Operation for ChangeScope {
             },
             copy_of: original.id,
             copied_version: original.version,
+            moves,
             ..Default::default()
         };
         Stored::by(cx, request, FormerTags::among(&[])).await.map(Reply::from)

@@ -12,6 +12,7 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::state::min_format::upgrade_required;
 use waggle_proto::wire::{CallContext, GetPlacementRequest, ReadPoint};
 
+use super::endpoint::Endpoint;
 use super::operation::Entry;
 use crate::arguments::{Arguments, Surface};
 use crate::auth::Caller;
@@ -24,7 +25,7 @@ use crate::state::App;
 
 /// A call as an adapter received it.
 pub(crate) struct Request {
-    pub(crate) surface: Surface,
+    pub(crate) endpoint: Endpoint,
     pub(crate) arguments: Arguments,
     /// What the connection gives where the call does not.
     pub(crate) defaults: Arguments,
@@ -42,9 +43,9 @@ pub(crate) struct Request {
 }
 
 impl Request {
-    pub(crate) fn new(surface: Surface, arguments: Arguments, request_id: String) -> Self {
+    pub(crate) fn new(endpoint: Endpoint, arguments: Arguments, request_id: String) -> Self {
         Self {
-            surface,
+            endpoint,
             arguments,
             defaults: Arguments::new(),
             request_id,
@@ -141,8 +142,13 @@ impl Context<'_> {
         self.require_format(FormatVersion::SECOND).await
     }
 
+    pub(super) async fn active_format(&self) -> Result<FormatVersion, Fault> {
+        let placement = self.send_meta(GetPlacementRequest {}).await?;
+        Ok(FormatVersion(placement.format).max(FormatVersion::FIRST))
+    }
+
     pub(super) async fn require_format(&self, needed: FormatVersion) -> Result<(), Fault> {
-        let active = FormatVersion(self.send_meta(GetPlacementRequest {}).await?.format).max(FormatVersion::FIRST);
+        let active = self.active_format().await?;
         if active < needed {
             let what = upgrade_required(needed, active).to_string();
             return Err(Fault::validation("format_version", what));

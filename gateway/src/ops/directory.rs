@@ -2,6 +2,7 @@
 
 use waggle_domain::base::owner::{PERSONAL, person_of};
 use waggle_domain::base::scope::name_key;
+use waggle_domain::governance::members::Access;
 use waggle_domain::governance::permissions::Right;
 use waggle_domain::governance::repositories::is_shared_name;
 
@@ -95,6 +96,11 @@ pub(super) async fn advice(cx: &Context<'_>, asked: &str) -> Option<String> {
     let asked = name_key(asked);
     if asked == PERSONAL || person_of(&asked).is_some() || person_of(&cx.scope.project_key()).is_none() {
         return None;
+    }
+    if let Ok(sharing) = cx.app.sharing.of(cx.app, &cx.caller.tenant).await
+        && sharing.access(&asked) == Access::ReadOnly
+    {
+        return Some("became_personal: everybody reads that project, but only its members write to it".to_owned());
     }
     let places = Directory::fit(fetch(cx, true).await.unwrap_or_default(), ADVICE_BYTES_MAX).to_text();
     let may_write_all = cx

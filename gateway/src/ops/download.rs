@@ -85,7 +85,7 @@ async fn stream(cx: &Context<'_>, export: Description) -> Result<Reply<()>, Faul
     let permits = (cx.app.transfer.enter(cx.caller)?, Arc::clone(&cx.permit));
     let mut call = cx.call.clone();
     call.deadline = Instant::now() + TRANSFER_TIME_MAX;
-    let incoming = open(cx.app, cx.caller, &call, &export, call.deadline).await?;
+    let incoming = open(cx.app, cx.caller, &call, &export, None, call.deadline).await?;
     let (chunks, mut reader) = mpsc::channel(CHUNKS_AHEAD);
     let (app, tenant, job, runtime) = (
         Arc::clone(cx.app),
@@ -117,6 +117,10 @@ async fn stream(cx: &Context<'_>, export: Description) -> Result<Reply<()>, Faul
     });
     let mut response = Response::new(Body::from_stream(futures::stream::iter([Ok(first)]).chain(rest)));
     describe(&mut response, &export);
+    let warning = super::members::export_warning(cx, &export.project).await;
+    if let Some(value) = warning.and_then(|text| HeaderValue::from_str(&text).ok()) {
+        response.headers_mut().insert("waggle-warning", value);
+    }
     let mut reply = Reply::from(());
     reply.file = Some(response);
     Ok(reply)

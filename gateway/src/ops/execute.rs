@@ -1,6 +1,5 @@
 //! Runs an operation: authorisation, rate limit, arguments, the operation itself, the token budget, then the audit log.
 
-use std::borrow::Cow;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
@@ -11,14 +10,13 @@ use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::time::Instant;
 use uuid::Uuid;
-use waggle_domain::base::scope::{Scope, name_key};
-use waggle_domain::cluster::people::PersonKind;
-use waggle_domain::governance::repositories::ALL;
+use waggle_domain::base::scope::Scope;
 use waggle_formats::handoff::utc_offset_minutes;
 
+use super::audience::{self, Resolved};
 use super::context::{Context, Request, select_tenant};
 use super::operation::{Access, Entry, ProjectUse};
-use super::{agent, attribution, audited, directory, handles, placement, registry, screening};
+use super::{agent, attribution, audited, directory, handles, members, registry, screening};
 use crate::arguments::{Arguments, FieldKind, Surface, drop_placeholders, fingerprint, normalize, validate};
 use crate::auth::Caller;
 use crate::cursor::{Left, Walk};
@@ -82,7 +80,7 @@ async fn run(
         caller.require_operator()?;
     }
     let Request {
-        surface,
+        endpoint,
         mut arguments,
         defaults,
         request_id,
@@ -92,6 +90,7 @@ async fn run(
         read_after,
         body,
     } = request.await?;
+    let surface = endpoint.surface;
     let selected_tenant = tenants
         .iter()
         .try_fold(None, |selected, named| select_tenant(caller, selected, named))?;
@@ -104,18 +103,11 @@ async fn run(
     add_defaults(entry, caller, defaults, &mut arguments);
     let asked_project = text_of(&arguments, "project").to_owned();
     let private = screening::screen(entry, surface, caller, &mut arguments)?;
-    let project = entry.field("project").and(arguments.get("project"));
-    let is_for_team = project
-        .and_then(Value::as_str)
-        .is_some_and(|project| name_key(project) == ALL);
-    let (mut caller, warning) = Box::pin(scoped(app, caller, entry, bounded, &mut arguments)).await?;
-    if is_for_team && (entry.has_turns || arguments.contains_key("transcript")) {
-        arguments.insert("project".to_owned(), ALL.into());
-    }
-    let is_coding = surface == Surface::Agent || (entry.is_briefing && caller.kind() != Some(PersonKind::Service));
-    if is_coding && caller.identity.end_user.is_none() {
-        caller.to_mut().identity.hides_end_users = true;
-    }
+    let Resolved {
+        caller,
+        is_for_team,
+        warning,
+    } = Box::pin(audience::resolve(app, caller, entry, endpoint, bounded, &mut arguments)).await?;
     let caller = &*caller;
     if surface == Surface::Agent {
         agent::add_defaults(entry, &mut arguments);
@@ -179,7 +171,11 @@ async fn run(
     cx.bounded = owner.zip(index).filter(|_| bounded && cx.walk.is_none());
 
     let budget = checked.get("token_budget").and_then(Value::as_u64);
-    let mut reply = (entry.run)(&cx, checked).await?;
+    let mut reply = match (entry.run)(&cx, checked).await {
+        Err(fault) if fault.code == "not_a_member" => return Err(Box::pin(members::with_names(&cx, fault)).await),
+        reply => reply?,
+    };
+    Box::pin(members::name_readers(&cx, &mut reply.answer)).await;
     reply.answer.warn(warning);
     reply.answer.warn(private);
     if entry.project_use == ProjectUse::Stores && surface != Surface::Rest {
@@ -233,38 +229,6 @@ fn add_defaults(entry: &Entry, caller: &Caller, defaults: Arguments, arguments: 
             arguments.insert(name, value);
         }
     }
-}
-
-/// Resolves the argument `project`. Returns the caller as confined by it, and a warning about it.
-async fn scoped<'a>(
-    app: &App,
-    caller: &'a Caller,
-    entry: &Entry,
-    bounded: bool,
-    arguments: &mut Arguments,
-) -> Result<(Cow<'a, Caller>, Option<String>), Fault> {
-    let given = match arguments.get("project") {
-        _ if entry.is_admin() || entry.field("project").is_none() => return Ok((Cow::Borrowed(caller), None)),
-        Some(Value::String(project)) => Some(project.clone()),
-        None | Some(Value::Null) => None,
-        // Validation refuses it.
-        Some(_) => return Ok((Cow::Borrowed(caller), None)),
-    };
-    let purpose = match entry.project_use {
-        ProjectUse::Selects if bounded => ProjectUse::SelectsBounded,
-        purpose => purpose,
-    };
-    let placed = placement::place(app, caller, purpose, given).await?;
-    let Some(project) = placed.project else {
-        return Ok((Cow::Borrowed(caller), None));
-    };
-    // An import copies records from other projects, and must notice that their IDs are taken.
-    let confined = match entry.project_use {
-        ProjectUse::Imports => Cow::Borrowed(caller),
-        _ => caller.in_project(&project),
-    };
-    arguments.insert("project".to_owned(), project.into());
-    Ok((confined, placed.warning))
 }
 
 fn id_named_by(arguments: &Arguments) -> Option<[u8; 16]> {

@@ -8,7 +8,7 @@ use super::prelude::*;
 use super::query_graph::RetrievalMode;
 use crate::response::Answer;
 use crate::transfer::description::{Description, Format};
-use crate::transfer::export::open_selection;
+use crate::transfer::export::open;
 use crate::transfer::import::blocking;
 use crate::transfer::pages::{best_connected, collect};
 
@@ -73,6 +73,7 @@ output! {
         content?: Option<String>,
         /// With format `both`.
         content_json?: Option<String>,
+        warnings?: Vec<String>,
     }
 }
 
@@ -146,7 +147,8 @@ impl Operation for ExportContextBundle {
             turn_ids: turns.iter().map(|id| id.bytes().to_vec()).collect(),
         });
         let _permit = cx.app.transfer.enter(cx.caller)?;
-        let mut incoming = open_selection(
+        let left_out = Vec::from_iter(super::members::export_warning(cx, &export.project).await);
+        let mut incoming = open(
             cx.app,
             cx.caller,
             &cx.call,
@@ -205,6 +207,7 @@ impl Operation for ExportContextBundle {
                     redactions: bundle.redactions,
                     content: contents.next(),
                     content_json: contents.next(),
+                    warnings: left_out.clone(),
                 };
                 if Answer::of(&output).fits(tokens) {
                     break;

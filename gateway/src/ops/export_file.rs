@@ -63,6 +63,7 @@ output! {
         expires_at?: String,
         uri?: String,
         hint?: &'static str,
+        warnings?: Vec<String>,
     }
 }
 
@@ -133,7 +134,7 @@ impl ExportVault {
 /// Runs the export once, to learn whether it is allowed, its size, and its content if that fits.
 async fn deliver(cx: &Context<'_>, export: Description, tokens: usize) -> Outcome<ExportBackup> {
     let _permit = cx.app.transfer.enter(cx.caller)?;
-    let incoming = open(cx.app, cx.caller, &cx.call, &export, cx.call.deadline).await?;
+    let incoming = open(cx.app, cx.caller, &cx.call, &export, None, cx.call.deadline).await?;
     let (app, tenant, job) = (Arc::clone(cx.app), cx.tenant().to_owned(), export.clone());
     let (written, beginning) = blocking(move || {
         let mut beginning = Beginning::new(if job.format.is_text() { tokens * 4 } else { 0 });
@@ -148,6 +149,7 @@ async fn deliver(cx: &Context<'_>, export: Description, tokens: usize) -> Outcom
     .await?;
     let mut output = Exported {
         format: export.format.word(),
+        warnings: Vec::from_iter(super::members::export_warning(cx, &export.project).await),
         node_count: written.nodes,
         edge_count: written.edges,
         bytes: beginning.total,

@@ -28,14 +28,18 @@ output! {
         repositories?: Option<Vec<String>>,
         /// Each is `NAME=PROJECT`.
         repository_aliases?: Vec<String>,
+        /// The projects that only their members read, whether the caller is one or not.
+        restricted_projects?: Vec<String>,
         key_expires_at?: Option<String>,
         warnings?: Vec<String>,
     }
 }
 
 async fn describe(cx: &Context<'_>, caller: &Caller) -> Outcome<GetMe> {
-    let list = cx.app.sharing.of(cx.app, &caller.tenant).await?.repositories.clone();
+    let sharing = cx.app.sharing.of(cx.app, &caller.tenant).await?;
+    let list = sharing.repositories.clone();
     Ok(Reply::from(Me {
+        restricted_projects: sharing.restricted(),
         repositories: list.shared,
         repository_aliases: list.aliases,
         author: caller.principal.clone(),

@@ -4,9 +4,12 @@
 //! MCP and HTTP are adapters above this module. CONTRIBUTING.md shows how to add an operation.
 
 mod attribution;
+mod audience;
 mod audited;
 mod context;
+mod endpoint;
 mod execute;
+mod members;
 mod operation;
 mod placement;
 pub(crate) mod registry;
@@ -74,6 +77,7 @@ mod users;
 mod work_of;
 
 pub(crate) use context::{RawBody, Request};
+pub(crate) use endpoint::Endpoint;
 pub(crate) use execute::execute;
 pub use operation::ToolSet;
 pub(crate) use operation::{Access, Entry, Payload, Reach, Route};

@@ -162,6 +162,8 @@ pub(crate) struct Entry {
     pub(crate) is_context: bool,
     /// Its result briefs a coding agent, so it has an end user's text only if the call names that user.
     pub(crate) is_briefing: bool,
+    /// It searches for the contents of a file.
+    pub(crate) is_bundle: bool,
     /// Its project holds turns.
     pub(crate) has_turns: bool,
     /// Its result goes to a model, so over REST too its token budget keeps its default.
@@ -202,6 +204,7 @@ impl Entry {
             has_searching_dry_run: false,
             is_context: false,
             is_briefing: false,
+            is_bundle: false,
             has_turns: false,
             is_for_model: false,
             agent: None,

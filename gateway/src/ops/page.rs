@@ -3,6 +3,7 @@
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_domain::base::owner::person_of;
+use waggle_domain::governance::members::Access;
 use waggle_domain::governance::permissions::Right;
 use waggle_domain::governance::repositories::ALL;
 use waggle_domain::graph::attributes::{Category, Placement, Provenance};
@@ -10,7 +11,7 @@ use waggle_domain::state::curation::TAG;
 use waggle_language::passage::PassageFinder;
 
 use super::operation::ProjectUse;
-use super::placement::place;
+use super::placement::{is_member, place};
 use super::prelude::*;
 
 /// A long prompt states its subject at its start, or asks at its end.
@@ -71,6 +72,8 @@ output! {
         lines_omitted?: u32,
         /// Who can read what the caller now says in this project: `you`, `team`, or `nobody` if it would be refused.
         readers?: &'static str,
+        /// A conversation that enters one of these must not go on being recorded here.
+        restricted_projects?: Vec<String>,
         /// An episode's activity may carry the handles of these lines.
         records_recalled?: bool,
         warnings?: Vec<String>,
@@ -284,10 +287,16 @@ async fn readers(cx: &Context<'_>, project: &str) -> &'static str {
         {
             ""
         }
-        Ok(_) => "team",
+        Ok(_) => shared_readers(cx, project).await.unwrap_or_default(),
         Err(fault) if fault.code == "repository_not_listed" => "nobody",
         Err(_) => "",
     }
+}
+
+async fn shared_readers(cx: &Context<'_>, project: &str) -> Result<&'static str, Fault> {
+    let sharing = cx.app.sharing.of(cx.app, &cx.caller.tenant).await?;
+    let may_write = sharing.access(project) == Access::Open || is_member(cx.app, cx.caller, project).await?;
+    Ok(if may_write { "team" } else { "nobody" })
 }
 
 impl Operation for GetPage {
@@ -340,6 +349,7 @@ impl Operation for GetPage {
             lines_omitted: found.lines_omitted,
             sections: SECTIONS.to_vec(),
             readers: readers(cx, &self.project.0).await,
+            restricted_projects: super::members::restricted_projects(cx).await,
             others: others.iter().filter(|_| self.include_others).filter_map(line).collect(),
             retired: found.retired.iter().filter_map(line).collect(),
             warnings: found

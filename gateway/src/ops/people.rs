@@ -25,7 +25,7 @@ pub(super) struct ListNames {
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct AddPerson {
     name: Text<NAME_BYTES_MAX>,
-    /// Labels, which grant nothing
+    /// A group can be a member of projects
     groups: Option<Groups>,
     /// A program or a team, which has no personal memory
     service: bool,
@@ -248,6 +248,20 @@ async fn page(cx: &Context<'_>, after: Option<String>) -> Result<PeoplePage, Fau
         truncated: page.truncated,
         next,
     })
+}
+
+/// Everybody, also those who were removed.
+pub(super) async fn all(cx: &Context<'_>) -> Result<Vec<Person>, Fault> {
+    let mut people = Vec::new();
+    let mut after = None;
+    loop {
+        let found = page(cx, after).await?;
+        people.extend(found.people);
+        after = found.next;
+        if after.is_none() {
+            return Ok(people);
+        }
+    }
 }
 
 async fn apply(cx: &Context<'_>, id: &PersonId, change: PeopleChange) -> Outcome<AddPerson> {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use waggle_config::limits::SCOPE_PART_BYTES_MAX;
 use waggle_domain::base::owner::is_end_user;
 use waggle_domain::base::scope::name_key;
+use waggle_domain::governance::members::Access;
 use waggle_domain::governance::repositories::{ALL, Repositories, personal_project};
 use waggle_proto::wire;
 
@@ -99,6 +100,15 @@ pub(super) async fn place(
             project: Some(resolved),
         });
     }
+    // A question to the handbook is the asker's own. Nobody else should find it there, or its answer.
+    if let Some(person) = person
+        .as_ref()
+        .filter(|_| purpose == ProjectUse::Stores && own.is_none())
+        && sharing.access(&resolved) == Access::ReadOnly
+        && !is_member(app, caller, &resolved).await?
+    {
+        return Ok(personal_project(person, &resolved).into());
+    }
     let stores = matches!(purpose, ProjectUse::Stores | ProjectUse::Imports);
     match own {
         // The node places each record of the file.
@@ -108,6 +118,22 @@ pub(super) async fn place(
         Some(own) => Ok(own.into()),
         None if stores && caller.is_unclaimed() && !list.admits(&resolved) => Err(not_listed()),
         None => Ok(unchanged(resolved)),
+    }
+}
+
+/// Asks the node, because a gateway keeps no members. Fails while that cannot be established.
+pub(super) async fn is_member(app: &App, caller: &Caller, project: &str) -> Result<bool, Fault> {
+    let request = wire::ListScopesRequest {
+        project: project.to_owned(),
+        checks_membership: true,
+        ..Default::default()
+    };
+    let deadline = tokio::time::Instant::now() + app.limits.call_time_default();
+    let call = Call::new(uuid::Uuid::now_v7().to_string(), 0, deadline, false);
+    match Box::pin(app.cluster.call(caller, &call, request)).await {
+        Ok(_) => Ok(true),
+        Err(fault) if fault.code == "not_a_member" => Ok(false),
+        Err(fault) => Err(fault),
     }
 }
 

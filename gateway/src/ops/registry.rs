@@ -53,7 +53,7 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         tool::<decompose_and_store::DecomposeAndStore>("decompose_and_store", WRITE).reach(Namespaces).project(Stores),
         tool::<dedup_candidates::DedupCandidates>("dedup_candidates", READ).reach(Namespaces),
         tool::<delete_node::DeleteNode>("delete_node", WRITE).reach(Namespaces).agent(&agent::DELETE_NODE).at("DELETE /api/graph/nodes/{node_id}"),
-        tool::<export_context_bundle::ExportContextBundle>("export_context_bundle", READ).reach(Namespaces).audited(EXPORTED),
+        tool::<export_context_bundle::ExportContextBundle>("export_context_bundle", READ).bundle().reach(Namespaces).audited(EXPORTED),
         tool::<export_file::ExportBackup>("export_graph_backup", READ).reach(Namespaces).audited(EXPORTED).aliases(&["commit", "export_abhi"]),
         tool::<export_file::ExportHtml>("export_graph_html", READ).reach(Namespaces).audited(EXPORTED),
         tool::<export_file::ExportVault>("export_markdown_vault", READ).reach(Namespaces).audited(EXPORTED),
@@ -146,6 +146,10 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<people::RemovePerson>("admin_remove_person", ADMIN_WRITE).for_laptops().at("DELETE /api/admin/people/{id}"),
         op::<team::GetTeam>("get_team", ADMIN_READ).for_laptops().at("GET /api/admin/team"),
         op::<team::SetRepositories>("set_repositories", ADMIN_WRITE).for_laptops().at("PUT /api/admin/team/repositories"),
+        op::<projects::ListProjects>("list_projects", ADMIN_READ).for_laptops().at("GET /api/admin/projects"),
+        op::<project_members::SetMembers>("set_project_members", ADMIN_WRITE).for_laptops().at("POST /api/admin/projects/members"),
+        op::<project_members::OpenProject>("open_project", ADMIN_WRITE).for_laptops().at("POST /api/admin/projects/open"),
+        op::<project_members::ConfirmProject>("confirm_project", ADMIN_WRITE).for_laptops().at("POST /api/admin/projects/confirm"),
         op::<end_user_notes::List>("list_end_user_notes", NOTES_READ).for_laptops().at("GET /api/admin/team/end-user-notes"),
         op::<end_user_notes::Withdraw>("withdraw_end_user_note", NOTES_WRITE).for_laptops().at("DELETE /api/admin/team/end-user-notes/{id}"),
         op::<team::Promote>("promote", PROMOTE).for_laptops().at("PUT /api/admin/team/administrators/{id}"),
@@ -311,6 +315,13 @@ impl Entry {
     fn briefing(self) -> Self {
         Self {
             is_briefing: true,
+            ..self
+        }
+    }
+
+    fn bundle(self) -> Self {
+        Self {
+            is_bundle: true,
             ..self
         }
     }

@@ -110,6 +110,7 @@ impl Operation for StoreNode {
             stable_id: Vec::new(),
             copy_of: Vec::new(),
             copied_version: 0,
+            moves: false,
             span_start: self.span_start,
             span_end: self.span_end,
             context: None,

@@ -149,6 +149,9 @@ fn fault_from_detail(detail: &ErrorDetail) -> Fault {
     if detail.current_version > 0 {
         fault = fault.with_current_version(detail.current_version);
     }
+    if !detail.members.is_empty() {
+        fault = fault.with_details(&detail.members);
+    }
     fault
 }
 

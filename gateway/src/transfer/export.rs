@@ -48,19 +48,23 @@ pub(crate) struct Incoming {
     last: bool,
 }
 
-/// Asks the node for the records of an export.
+/// Asks the node for the records of an export. With a selection, it reads only those items, unless it is of an earlier release.
 pub(crate) async fn open(
     app: &App,
     caller: &Caller,
     call: &Call,
     export: &Description,
+    selection: Option<&ExportSelection>,
     deadline: Instant,
 ) -> Result<Incoming, Fault> {
-    open_selection(app, caller, call, export, None, deadline).await
+    // A file has no members, so it gets a restricted project only by name.
+    let mut exporter = caller.clone();
+    exporter.identity.destinations.push(export.project.clone());
+    read(app, &exporter, call, export, selection, deadline).await
 }
 
-/// As [`open`]. With a selection, the node reads only those items, unless it is of an earlier release.
-pub(crate) async fn open_selection(
+/// As [`open`], for records that stay in the gateway.
+pub(super) async fn read(
     app: &App,
     caller: &Caller,
     call: &Call,

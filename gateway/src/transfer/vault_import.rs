@@ -18,7 +18,7 @@ use waggle_proto::wire::import_head::Strategy;
 use waggle_proto::wire::{self, ImportHead, StoreLinkRequest, StoreMemoryRequest, TagList, UpdateMemoryRequest};
 
 use super::description::{Description, Format, SecretsPolicy};
-use super::export::open;
+use super::export;
 use super::import::{blocking, send_records};
 use super::pages::{archive_fault, collect};
 use super::source::Source;
@@ -100,7 +100,7 @@ async fn plan(
         exported_at: 0,
         name: String::new(),
     };
-    let mut incoming = open(app, caller, call, &everything, call.deadline).await?;
+    let mut incoming = export::read(app, caller, call, &everything, None, call.deadline).await?;
     let (tenant, now): (TenantId, _) = (caller.tenant.clone(), app.clock.wall());
     let list = Box::pin(app.sharing.of(app, &tenant)).await?.repositories.clone();
     let (person, is_refused) = (

@@ -7,11 +7,15 @@ use waggle_domain::base::time::{Millis, Stamp};
 use waggle_domain::federation::{
     BATCH_RECORDS_MAX, Capabilities, Checkpoint, RecordKey, RevisionId, Share, Sharing, Sites, check_site_name,
 };
+use waggle_domain::governance::members::Projects;
 use waggle_domain::governance::policy::{Pattern, Policy};
 use waggle_domain::query::federation::feed::Summary;
 use waggle_proto::wire::{federation as wire, site};
 
 use crate::{Code, Error};
+
+/// The stored rules of a link, and an exclusion for each restricted project.
+pub(crate) const RULES_MAX: usize = Policy::VALUES_MAX + Projects::ENTRIES_MAX;
 
 pub const fn checkpoint(at: Checkpoint) -> wire::Checkpoint {
     wire::Checkpoint {
@@ -34,14 +38,51 @@ pub const fn checkpoint_of(at: wire::Checkpoint) -> Checkpoint {
 }
 
 pub fn rules(sharing: &Sharing) -> Vec<site::Rule> {
-    let rule = |(pattern, share): (&Pattern, Share)| site::Rule {
+    sharing.rules().map(|(pattern, share)| rule(pattern, share)).collect()
+}
+
+fn rule(pattern: &Pattern, share: Share) -> site::Rule {
+    site::Rule {
         pattern: pattern.to_string(),
         send: share.send,
         receive: share.receive,
         turns: share.turns,
         transit: share.transit,
-    };
-    sharing.rules().map(rule).collect()
+    }
+}
+
+/// The rules in force: those that every release takes, and those for which an earlier one would reject a whole request.
+pub(crate) fn rules_for_peer(sharing: &Sharing) -> (Vec<site::Rule>, Vec<site::Rule>) {
+    // The stored rules get their places first, because an exclusion is enforced here anyway.
+    let mut all = Vec::from_iter(sharing.to_rules());
+    let room = Policy::VALUES_MAX.saturating_sub(sharing.rules().count());
+    let mut derived = 0;
+    let further = all.extract_if(.., |(pattern, _)| {
+        if pattern.is_project_name() {
+            return true;
+        }
+        let is_derived = sharing.rules().all(|(stored, _)| stored != pattern);
+        derived += usize::from(is_derived);
+        is_derived && derived > room
+    });
+    let further = further.map(|(pattern, share)| rule(&pattern, share)).collect();
+    (
+        all.iter().map(|(pattern, share)| rule(pattern, *share)).collect(),
+        further,
+    )
+}
+
+/// Adds a request's further rules to its others. A site before format 8 cannot store them, and goes without.
+pub(crate) fn take_further_rules(request: &mut wire::Request, format: u32) {
+    let further = std::mem::take(&mut request.further_rules);
+    if format < FormatVersion::EIGHTH.0 || further.is_empty() {
+        return;
+    }
+    request.sends.resize(request.rules.len(), false);
+    for mut rule in further {
+        request.sends.push(std::mem::take(&mut rule.send));
+        request.rules.push(rule);
+    }
 }
 
 pub fn rule_of(rule: &site::Rule) -> Result<(Pattern, Share), String> {
@@ -51,7 +92,7 @@ pub fn rule_of(rule: &site::Rule) -> Result<(Pattern, Share), String> {
         turns: rule.turns,
         transit: rule.transit,
     };
-    Ok((rule.pattern.parse()?, share))
+    Ok((Pattern::of_any_project(&rule.pattern)?, share))
 }
 
 /// Checks the lists of a request before it waits for anything.
@@ -65,7 +106,15 @@ pub(crate) fn check_request(request: &wire::Request) -> Result<(), Error> {
         .iter()
         .try_for_each(|name| check_site_name(name))
         .map_err(|why| Code::Malformed.with(why))?;
-    check_count("rules", request.rules.len(), Policy::VALUES_MAX)
+    check_count("rules", request.rules.len(), Policy::VALUES_MAX)?;
+    if request
+        .rules
+        .iter()
+        .any(|rule| rule.pattern.parse::<Pattern>().is_err())
+    {
+        return Err(Code::Malformed.with("invalid namespace pattern"));
+    }
+    check_count("further rules", request.further_rules.len(), RULES_MAX)
 }
 
 /// The `sources` of a request's terms at a site of this format.

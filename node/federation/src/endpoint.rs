@@ -12,7 +12,6 @@ use tokio::time::{Instant, sleep, timeout};
 use waggle_config::runtime::tasks::{Kind as TaskKind, Tasks};
 use waggle_domain::base::id::TenantId;
 use waggle_domain::federation::Peer;
-use waggle_domain::governance::policy::Policy;
 use waggle_proto::wire::federation::call::Kind;
 use waggle_proto::wire::federation::{Call, Hello, Link, PeerRules, Redeem};
 
@@ -286,7 +285,7 @@ impl Federation {
         known.remove(tenant.as_str());
         if let Ok(valid) = convert::sharing_of(&rules.rules)
             && known.len() < TENANTS_PER_PEER_MAX
-            && rules.rules.len() <= Policy::VALUES_MAX
+            && rules.rules.len() <= convert::RULES_MAX
         {
             rules.rules = convert::rules(&valid);
             known.insert(tenant.to_string(), rules);

@@ -178,7 +178,7 @@ impl Session {
         let names = peers.filter(|name| *name != self.peer.name && directory.receives(tenant, name));
         let sources = Some(Names { names: names.collect() });
         let sharing = directory.sharing(tenant, &self.peer.name);
-        let mut rules = convert::rules(&sharing);
+        let (mut rules, further_rules) = convert::rules_for_peer(&sharing);
         let sends = rules.iter_mut().map(|rule| std::mem::take(&mut rule.send)).collect();
         Request {
             tenant: tenant.to_string(),
@@ -189,6 +189,7 @@ impl Session {
             has_team_rule: sharing.has_team_rule(),
             sends,
             known_names: None,
+            further_rules,
         }
     }
 
@@ -324,8 +325,12 @@ impl Session {
             && asks_for_rules
         {
             let sharing = self.federation.directory().sharing(tenant, &self.peer.name);
+            let (mut rules, further) = convert::rules_for_peer(&sharing);
+            if self.peer_format() >= FormatVersion::EIGHTH.0 {
+                rules.extend(further);
+            }
             response.rules = Some(PeerRules {
-                rules: convert::rules(&sharing),
+                rules,
                 has_team_rule: sharing.has_team_rule(),
                 says_what_it_sends: true,
             });
@@ -343,6 +348,7 @@ impl Session {
         // A tenant that does not exist looks the same as one that is not shared.
         let tenant: TenantId = request.tenant.parse().map_err(|_| Code::NotShared)?;
         self.format.fetch_max(request.format, Ordering::Relaxed);
+        convert::take_further_rules(&mut request, self.federation.host.format());
         self.federation
             .note_rules(&self.peer.name, &tenant, convert::peer_rules_of(&request));
         self.federation

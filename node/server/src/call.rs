@@ -8,6 +8,7 @@ use waggle_config::runtime::fair_queue::Flow;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{Principal, RequestId, TenantId};
 use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::governance::members::Membership;
 use waggle_domain::governance::permissions::{Permissions, Right};
 use waggle_domain::governance::viewer::Viewer;
 use waggle_domain::state::command::{Command, Request};
@@ -51,6 +52,8 @@ pub(crate) struct Call {
     /// What it stores without a project is for no end user.
     pub(crate) is_for_team: bool,
     hides_end_users: bool,
+    /// `None` if the call has been checked already, so that members do not matter.
+    membership: Option<Arc<Membership>>,
     request: Option<Request>,
 }
 
@@ -88,8 +91,10 @@ impl Call {
             .load
             .count(owner, &tenant, &context.principal, engine.clock.monotonic());
         let permissions = context.permissions.as_ref().map(|rules| rules.read()).transpose()?;
-        let hides_end_users = context.viewer.as_ref().is_some_and(|viewer| viewer.hides_end_users);
-        let viewer = Arc::new(crate::guards::viewer::read(context.viewer.unwrap_or_default()));
+        let mut viewer = context.viewer.unwrap_or_default();
+        let hides_end_users = viewer.hides_end_users;
+        let membership = viewer.membership.take().map(Membership::from).unwrap_or_default();
+        let viewer = Arc::new(crate::guards::viewer::read(viewer));
         let permissions = permissions.map(|rules| {
             viewer
                 .person
@@ -117,22 +122,50 @@ impl Call {
             is_agent: context.is_agent,
             is_for_team: context.is_for_team,
             hides_end_users,
+            membership: Some(Arc::new(membership)),
             request,
         })
     }
 
-    /// For erasure and upkeep, which cover personal projects too and return none of their text.
+    /// For erasure and upkeep, which cover personal and restricted projects too and return none of their text.
     pub(crate) fn privileged(mut self) -> Self {
         Arc::make_mut(&mut self.viewer).is_privileged = true;
         self
     }
 
-    /// What its reads are filtered by.
-    pub(crate) fn view(&self) -> Option<Permissions> {
+    /// For upkeep, and for the steps that complete a write which a member has asked for.
+    pub(crate) fn regardless_of_members(mut self) -> Self {
+        self.membership = None;
+        self
+    }
+
+    /// What its reads are filtered by. Members are read with the rows, so a change applies to the very next call.
+    pub(crate) fn view(&self, rows: TenantRows<'_>) -> Option<Permissions> {
         if self.viewer.is_privileged {
             return self.permissions.clone();
         }
-        Some(Permissions::of_viewer(self.permissions.as_ref(), &self.viewer).hiding_end_users(self.hides_end_users))
+        Some(self.unprivileged_view(rows))
+    }
+
+    /// What the caller may read, whatever this call may change.
+    pub(crate) fn unprivileged_view(&self, rows: TenantRows<'_>) -> Permissions {
+        let mut viewer = Arc::clone(&self.viewer);
+        if viewer.is_privileged {
+            Arc::make_mut(&mut viewer).is_privileged = false;
+        }
+        let standings = self.membership.as_ref().and_then(|caller| rows.standings(caller));
+        Permissions::of_viewer(self.permissions.as_ref(), &viewer)
+            .hiding_end_users(self.hides_end_users)
+            .with_standings(standings.map(Arc::new))
+    }
+
+    /// [`Self::view`] as of now.
+    pub(crate) async fn current_view(&self) -> Result<Option<Permissions>, CallError> {
+        if self.viewer.is_privileged {
+            return Ok(self.permissions.clone());
+        }
+        let caller = self.clone();
+        self.unfiltered().read_few(move |_, rows| Ok(caller.view(rows))).await
     }
 
     /// For a guard that must know what the caller cannot read.
@@ -160,11 +193,10 @@ impl Call {
     }
 
     /// For reading records of deletions, which belong to no namespace. A caller that may not write to `project` keeps its view.
-    pub(crate) fn for_deletion_check(&self, project: &str) -> Self {
-        let may_write = self
-            .view()
-            .is_none_or(|view| view.allows_project(Right::Write, project));
-        if may_write { self.unfiltered() } else { self.clone() }
+    pub(crate) async fn for_deletion_check(&self, project: &str) -> Result<Self, CallError> {
+        let view = self.current_view().await?;
+        let may_write = view.is_none_or(|view| view.allows_project(Right::Write, project));
+        Ok(if may_write { self.unfiltered() } else { self.clone() })
     }
 
     /// The same caller for a step that is harmless to repeat: its outcome is not kept under the request id.
@@ -249,10 +281,13 @@ impl Call {
 
     /// The indexes that this call needs.
     pub(crate) async fn cover(&self, reach: Reach) -> Result<Cover, CallError> {
-        let (shard, tenant, permissions) = (self.shard, self.tenant.clone(), self.view());
+        let call = self.clone();
         self.engine
-            .few_rows_for(Some(&self.flow), shard, move |engine, tables| {
-                engine.cover(shard, TenantRows::new(tables, &tenant), &reach, permissions.as_ref())
+            .few_rows_for(Some(&self.flow), self.shard, move |engine, tables| {
+                let rows = TenantRows::new(tables, &call.tenant);
+                // Only a search of the whole tenant has projects to leave out.
+                let view = matches!(reach, Reach::Tenant).then(|| call.view(rows)).flatten();
+                engine.cover(call.shard, rows, &reach, view.as_ref())
             })
             .await
     }
@@ -291,11 +326,11 @@ impl Call {
         T: Send + 'static,
         F: FnOnce(&Engine, TenantRows<'_>) -> Result<T, CallError> + Send + 'static,
     {
-        let (shard, tenant, permissions) = (self.shard, self.tenant.clone(), self.view());
+        let call = self.clone();
         self.engine
             .blocking_for(Some(&self.flow), move |engine| {
-                engine.with_rows(shard, &tenant, |rows| {
-                    rows.permitted(permissions.as_ref(), |rows| read(engine, rows))
+                engine.with_rows(call.shard, &call.tenant, |rows| {
+                    rows.permitted(call.view(rows).as_ref(), |rows| read(engine, rows))
                 })
             })
             .await
@@ -307,11 +342,11 @@ impl Call {
         T: Send + 'static,
         F: Fn(&Engine, TenantRows<'_>) -> Result<T, CallError> + Send + 'static,
     {
-        let (shard, tenant, permissions) = (self.shard, self.tenant.clone(), self.view());
+        let call = self.clone();
         self.engine
-            .few_rows_for(Some(&self.flow), shard, move |engine, tables| {
-                engine.gated(shard, &tenant, tables, |rows| {
-                    rows.permitted(permissions.as_ref(), |rows| read(engine, rows))
+            .few_rows_for(Some(&self.flow), self.shard, move |engine, tables| {
+                engine.gated(call.shard, &call.tenant, tables, |rows| {
+                    rows.permitted(call.view(rows).as_ref(), |rows| read(engine, rows))
                 })
             })
             .await?
@@ -352,8 +387,8 @@ impl Call {
                 STANDS_STILL_RETRY_AFTER,
             ));
         }
-        if let Some(permissions) = &self.permissions
-            && let Some(outcome) = Box::pin(crate::guards::permissions::authorize(self, permissions, &command)).await?
+        if self.permissions.is_some()
+            && let Some(outcome) = Box::pin(crate::guards::permissions::authorize(self, &command)).await?
         {
             return Ok(Written { outcome });
         }

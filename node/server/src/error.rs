@@ -54,6 +54,12 @@ impl CallError {
         Self::new(Code::InvalidArgument, Family::Rejected, word, message)
     }
 
+    /// The same with members of a project, whose names the gateway adds.
+    pub(crate) fn naming(mut self, members: Vec<String>) -> Self {
+        self.detail.members = members;
+        self
+    }
+
     pub(crate) fn confirm_required(why: impl Into<String>) -> Self {
         Self::new(Code::FailedPrecondition, Family::Rejected, "confirm_required", why)
     }

@@ -2,6 +2,7 @@
 
 mod admin;
 mod background;
+mod members;
 pub(crate) mod names;
 mod notices;
 mod overlap;

@@ -34,6 +34,7 @@ mod observe;
 mod placement;
 mod prepare_write;
 mod prime;
+mod project_activity;
 mod prompt_links;
 mod query;
 mod quotas;

@@ -2,6 +2,7 @@
 
 mod by_import;
 mod erasures;
+mod members;
 mod report;
 
 use std::cell::OnceCell;
@@ -16,6 +17,7 @@ use waggle_client::failure::{self, Failure};
 use waggle_client::output::OutputArgs;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
+use waggle_domain::governance::members::Projects;
 use waggle_domain::graph::record::Record;
 use waggle_domain::state::recovery::{Difference, RestorePage};
 use waggle_domain::state::tables::typed::TenantRows;
@@ -123,7 +125,7 @@ pub(super) fn run(mut args: Args) -> Result<()> {
     let dir = scratch::directory()?;
     let returns_to = cluster["cluster_id"].as_str().filter(|_| has_source);
     let repeated = OnceCell::new();
-    let (backup, _) = restore::load(
+    let (backup, origin) = restore::load(
         &args.selection,
         returns_to,
         &|backup, later| known.repeat(tenant, backup, later).map(|done| drop(repeated.set(done))),
@@ -155,8 +157,18 @@ pub(super) fn run(mut args: Args) -> Result<()> {
     );
     let mut report = Report::new(exists, args.dry_run);
     let staged = backup.read_tenant(tenant, |rows| {
+        let of_backup = Projects::of(&rows.policy());
+        let is_rollback = exists && !is_copy && origin["source_cluster_id"] == cluster["cluster_id"];
+        if is_rollback {
+            members::warn_of_opened(&target, &of_backup)?;
+        } else if !of_backup.is_empty() && cluster["format_version"].as_u64() < Some(FormatVersion::EIGHTH.0.into()) {
+            return Err(members::needs_upgrade());
+        }
         if !args.dry_run {
             target.begin(&number, exists)?;
+            if !is_rollback {
+                members::restrict(&target, of_backup, is_copy.then_some(&source))?;
+            }
         }
         repeated.missing(rows).for_each(|record| report.leave_out(&record));
         target.send_all(rows, has_records, &query, dir.path(), &mut report)

@@ -279,7 +279,7 @@ pub(super) fn introduction(project: &str, readers: &str) -> String {
         "you" => " Only the user can read it.",
         "team" => " The user's colleagues can read it.",
         "nobody" => {
-            return "Waggle stores nothing of this conversation, because its repository is not listed.".to_owned();
+            return "Waggle stores nothing of this conversation, because its repository is not listed, or is only for its members.".to_owned();
         }
         _ => "",
     };

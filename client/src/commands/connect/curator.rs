@@ -1,11 +1,10 @@
 //! Asks whether hooks may run the person's own coding client as the curator.
 
-use std::io::{self, IsTerminal as _};
-
 use clap::ValueEnum as _;
 
 use crate::commands::curate::{DAILY_TOKENS, Preset, TOKENS_PER_CONVERSATION};
 use crate::connect::hooks::CURATOR_FLAG;
+use crate::output::agrees;
 
 #[derive(clap::Args, Default)]
 pub(super) struct Choice {
@@ -59,13 +58,4 @@ impl Choice {
             }
         }
     }
-}
-
-pub(super) fn agrees(question: &str) -> bool {
-    if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
-        return false;
-    }
-    eprint!("{question}");
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer).is_ok() && matches!(answer.trim().to_lowercase().as_str(), "y" | "yes")
 }

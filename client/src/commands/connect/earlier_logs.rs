@@ -1,7 +1,7 @@
 //! Offers to import the conversations that the clients logged before they were connected.
 
+use super::Connect;
 use super::hooks::ONLY_LISTED_FLAG;
-use super::{Connect, curator};
 use crate::commands::curate::{TOKENS_PER_CONVERSATION, estimated_tokens};
 use crate::commands::transfer::{Folder, offer_import};
 use crate::connect::clients::ALL;
@@ -28,7 +28,7 @@ pub(super) fn offer(args: &Connect, places: &Places) {
     ));
     let may_ask = !args.yes && !needs_switch && args.output.format() == Format::Table;
     if may_ask
-        && curator::agrees("Preview that import now? [y/N] ")
+        && crate::output::agrees("Preview that import now? [y/N] ")
         && let Err(error) = args.client.public().and_then(|client| offer_import(&folder, &client))
     {
         print_error(&format!("warning: the import is incomplete: {error:#}"));

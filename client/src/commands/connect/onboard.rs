@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use anyhow::Result;
 use serde_json::json;
 
-use super::{Connect, curator, mcp_url, places, report, run, saved_key};
+use super::{Connect, mcp_url, places, report, run, saved_key};
 use crate::client::{Credential, without_mcp};
 use crate::commands::login::{self, Login};
 use crate::context::{self, Context};
@@ -67,7 +67,7 @@ pub(super) fn run(mut args: Connect, url: &str) -> Result<()> {
             .into());
     }
     say_what_is_shared(&args.client.public()?.me().unwrap_or_default());
-    if !args.yes && !curator::agrees(&format!("Connect {}? [y/N] ", names.join(", "))) {
+    if !args.yes && !crate::output::agrees(&format!("Connect {}? [y/N] ", names.join(", "))) {
         return Err(
             Failure::new(failure::USAGE, "no client was connected, because you did not agree")
                 .next("in a script, pass --yes")

@@ -5,8 +5,8 @@ use serde_json::json;
 use waggle_domain::state::curation::{DEMOTED, PINNED};
 
 use super::label_of;
-use crate::client::ClientArgs;
-use crate::output::{OutputArgs, decode, print_error};
+use crate::client::{ClientArgs, percent};
+use crate::output::{OutputArgs, cell, decode, print_error};
 use crate::responses::{Memory, Recall};
 
 #[derive(clap::Args)]
@@ -26,6 +26,9 @@ pub struct Edit {
     /// When it stops being true: a date, a time, or `now` to retire it.
     #[arg(long, group = "change")]
     valid_to: Option<String>,
+    /// Move it to this project, with the notes that it replaced. It gets a new ID.
+    #[arg(long, value_name = "PROJECT", group = "change", conflicts_with_all = ["content", "label", "tags", "valid_to"])]
+    move_to: Option<String>,
     #[command(flatten)]
     client: ClientArgs,
     #[command(flatten)]
@@ -44,6 +47,14 @@ pub struct Delete {
 
 pub(crate) fn edit(args: &Edit) -> Result<()> {
     let client = args.client.public()?;
+    if let Some(project) = &args.move_to {
+        let path = format!("/api/graph/nodes/{}/scope", percent(args.id.trim_start_matches('#')));
+        let moved = client.post(&path, &json!({"project": project}))?;
+        let [id, readers, note] = ["id", "readers", "scope_note"].map(|field| cell(&moved[field]));
+        return args
+            .output
+            .show(&moved, || format!("It is now {id}: {note}.\n{readers}.\n"));
+    }
     let mut arguments =
         json!({"node_id": args.id, "content": args.content, "label": args.label, "valid_to": args.valid_to});
     let mut old = Memory::default();

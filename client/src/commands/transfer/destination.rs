@@ -100,9 +100,8 @@ impl Destination {
             .as_deref()
             .filter(|project| is_shared_name(project) && !self.per_user)?;
         let me = client.me().ok()?;
-        (me.personal_project.is_some() && !crate::sharing::is_listed(&me, project, true)).then(|| {
-            format!("only you, because {project} is not among the shared projects of `waggle repository list`")
-        })
+        (me.personal_project.is_some() && !crate::sharing::is_listed(&me, project, true))
+            .then(|| format!("only you, because {project} is not among the shared projects of `waggle project list`"))
     }
 
     pub(super) fn readers(&self, report: &Value) -> String {
@@ -133,7 +132,7 @@ impl Destination {
         readers
             + if has_strays {
                 "; but the records under conflicts already exist, and stay where they are (`--strategy branch` copies them, \
-                 and after a renaming, `waggle repository rename OLD NEW` keeps all of the memory)"
+                 and after a renaming, `waggle project rename OLD NEW` keeps all of the memory)"
             } else {
                 ""
             }

@@ -9,6 +9,7 @@ use crate::base::id::{ErasedId, MemoryId, TurnId};
 use crate::base::owner::person_of;
 use crate::base::time::Millis;
 use crate::federation::site_of;
+use crate::governance::members::{Access, Projects};
 use crate::graph::attributes::Provenance;
 use crate::graph::attributes::facts::{LineFacts, Standing};
 use crate::graph::chronology::EVIDENCE_MAX;
@@ -192,9 +193,20 @@ fn remove_clause(tx: &mut Transaction<'_>, clause: MemoryId, evidence: &Evidence
     }
 }
 
+/// Anybody can end the whole team's copy of a line, and that must not change a project with members.
+fn originals_of(tx: &Transaction<'_>, copy: &Memory) -> Vec<MemoryId> {
+    let mut originals = tx.rows().line(copy).originals();
+    if !originals.is_empty() {
+        let projects = Projects::of(&tx.rows().policy());
+        let has_members = |original: Memory| projects.access(&original.scope.project_key()) != Access::Open;
+        originals.retain(|id| !tx.rows().memory(*id).is_some_and(has_members));
+    }
+    originals
+}
+
 /// Peers and restricted keys may still read the lines from which a copy was made.
 pub(in crate::apply) fn end_originals(tx: &mut Transaction<'_>, copy: &Memory, at: Millis) {
-    for id in tx.rows().line(copy).originals() {
+    for id in originals_of(tx, copy) {
         let Some(original) = tx.rows().memory(id).filter(|original| is_open(original, tx.now)) else {
             continue;
         };
@@ -209,7 +221,7 @@ pub(in crate::apply) fn end_originals(tx: &mut Transaction<'_>, copy: &Memory, a
 
 /// Takes back what [`end_originals`] did at that time.
 fn reopen_originals(tx: &mut Transaction<'_>, copy: &Memory, ended_at: Millis) {
-    for id in tx.rows().line(copy).originals() {
+    for id in originals_of(tx, copy) {
         if let Some(original) = tx.rows().memory(id)
             && original.valid_to == Some(ended_at)
             && original.superseded_by.is_none()

@@ -105,6 +105,19 @@ impl LineFacts {
         Self::read(&memory.tags, &memory.label, &memory.content)
     }
 
+    /// Those that a memory takes to another project. The others refer to memories or a file of the one that it leaves.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_move(self) -> Self {
+        Self {
+            owner: None,
+            continued_in: None,
+            copy_of: None,
+            also_for: BTreeSet::new(),
+            ..self
+        }
+    }
+
     pub(crate) fn read(tags: &[String], label: &str, content: &str) -> Self {
         let mut facts = Self::default();
         let mut wordings = Vec::new();

@@ -13,6 +13,7 @@ use crate::federation::{
     BATCH_RECORDS_MAX, Capabilities, Checkpoint, FederationKey, PeerView, Pulled, Readership, Record, RecordKey,
     Revision, RevisionId, Sharing, Shipped, Terms, Value, site_of,
 };
+use crate::governance::repositories::THIS_SITE;
 use crate::graph::attributes::{extension, facts, tags};
 use crate::graph::memory::{Memory, VectorDraft};
 use crate::query::federation::wording;
@@ -270,6 +271,9 @@ impl<'a> Outbound<'a> {
 
     /// The part of this state of a record that may cross.
     pub fn allowed(&self, mut record: Record) -> Option<Record> {
+        if record.projects.contains(THIS_SITE) && self.rows.format() >= FormatVersion::EIGHTH {
+            return None;
+        }
         let readership = self.rows.readership(&record);
         let ours = self.ours.of_record_for(&record, readership);
         let theirs = self

@@ -93,10 +93,7 @@ impl CreateKey {
             None => None,
         };
         let permissions = match &self.permissions {
-            Some(rules) => Some(
-                Permissions::parse(rules)
-                    .map_err(|why| Fault::validation("permissions", format!("field 'permissions': {why}")))?,
-            ),
+            Some(rules) => Some(new_rules(cx, rules).await?),
             None => of_person.clone().or_else(|| cx.caller.permissions.clone()),
         };
         let widens = of_person
@@ -170,6 +167,26 @@ impl CreateKey {
             )),
         }
     }
+}
+
+/// From format 8, a rule may name any project, and `.all` also selects the lines without one.
+async fn new_rules(cx: &Context<'_>, rules: &[String]) -> Result<Permissions, Fault> {
+    let given = Permissions::parse_with_projects(rules)
+        .map_err(|why| Fault::validation("permissions", format!("field 'permissions': {why}")))?;
+    if given.names_projects() {
+        cx.require_format(FormatVersion::EIGHTH).await?;
+    }
+    let with_team_lines = given.with_team_lines();
+    // An administrator whose own key is older cannot hand on more than it has.
+    let may_widen = cx
+        .caller
+        .permissions
+        .as_ref()
+        .is_none_or(|own| own.includes(&with_team_lines));
+    if with_team_lines != given && may_widen && cx.active_format().await? >= FormatVersion::EIGHTH {
+        return Ok(with_team_lines);
+    }
+    Ok(given)
 }
 
 /// What a person's keys allow together; without a valid one, what the latest allowed. `None` if that is everything, or if they

@@ -4,7 +4,6 @@ use waggle_domain::base::format::FormatVersion;
 use wire::list_request::Order;
 
 use super::erase::{send_to, target};
-use crate::auth::Caller;
 use crate::ops::prelude::*;
 use crate::route::Call;
 
@@ -65,10 +64,7 @@ impl Operation for Withdraw {
     const EFFECT: Effect = Effect::IdempotentWrite;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
-        let caller = Caller {
-            tenant: target(cx, "").await?,
-            ..cx.caller.clone()
-        };
+        let caller = cx.caller.on_tenant(&target(cx, "").await?);
         cx.require_format(FormatVersion::SIXTH).await?;
         let call = Call {
             is_for_team: true,

@@ -7,7 +7,6 @@ use waggle_domain::base::id::TenantId;
 use waggle_domain::governance::erasure::literal::Literal;
 use wire::erase_request::Selector;
 
-use crate::auth::Caller;
 use crate::ops::prelude::*;
 use crate::route::TenantRpc;
 
@@ -304,9 +303,8 @@ pub(super) async fn send_to<R: TenantRpc>(
     tenant: &TenantId,
     request: R,
 ) -> Result<R::Response, Fault> {
-    let caller = Caller {
-        tenant: tenant.clone(),
-        ..cx.caller.clone()
-    };
-    cx.app.cluster.call(&caller, &cx.call, request).await
+    cx.app
+        .cluster
+        .call(&cx.caller.on_tenant(tenant), &cx.call, request)
+        .await
 }

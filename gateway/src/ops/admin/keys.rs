@@ -168,6 +168,10 @@ pub(super) fn tenant_filter(cx: &Context<'_>) -> String {
 impl From<wire::KeyInfo> for Key {
     fn from(key: wire::KeyInfo) -> Self {
         let scopes = key.granted_scopes().words().into_iter().map(str::to_owned).collect();
+        let permissions = match key.permissions() {
+            Ok(Some(rules)) => rules.given_words(),
+            _ => key.restriction.map(|restriction| restriction.rules).unwrap_or_default(),
+        };
         Self {
             api_key_id: key.key_id.clone(),
             key_id: key.key_id,
@@ -181,7 +185,7 @@ impl From<wire::KeyInfo> for Key {
             unlimited: key.unlimited,
             person: key.owner.as_ref().and_then(PersonName::of),
             last_used_at: key.last_used_at.map(time),
-            permissions: key.restriction.map(|restriction| restriction.rules).unwrap_or_default(),
+            permissions,
         }
     }
 }

@@ -25,6 +25,16 @@ output! {
     }
 }
 
+/// Whoever created a key may have done so before its owner became a member, so that gives no right to it.
+async fn is_member(cx: &Context<'_>, key: &wire::KeyInfo) -> Result<bool, Fault> {
+    let Some(owner) = key.owner.as_ref().filter(|_| cx.caller.permissions.is_some()) else {
+        return Ok(false);
+    };
+    let (projects, _) = super::projects::fetch(cx, &key.tenant_id).await?;
+    let member_as = super::projects::member_as(&owner.id, &owner.groups);
+    Ok(member_as.iter().any(|member| projects.has_member(member)))
+}
+
 impl Operation for RotateKey {
     type Output = RotatedKey;
     const TITLE: &str = "Rotate a key";
@@ -40,12 +50,14 @@ impl Operation for RotateKey {
             let what = "the key has expired or was revoked; create a new one instead";
             return Err(Fault::validation("id", what));
         }
-        // The new key reaches its owner's personal memory, which namespace permissions do not cover.
+        // The new key reaches its owner's personal memory and projects, which namespace permissions do not cover.
         let is_personal = old
             .owner
             .as_ref()
             .is_some_and(|owner| owner.kind == PersonKind::Person as u32);
-        if is_personal && !cx.caller.is_own(&old.created_by) && !cx.caller.is_own(&format!("key:{}", old.key_id)) {
+        let is_own = cx.caller.is_own(&format!("key:{}", old.key_id));
+        let is_protected = is_personal && !cx.caller.is_own(&old.created_by);
+        if !is_own && (is_protected || is_member(cx, &old).await?) {
             cx.caller.require_reach("update_person", crate::ops::Reach::Tenant)?;
         }
         let info = wire::KeyInfo {

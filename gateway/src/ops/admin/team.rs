@@ -16,7 +16,7 @@ use crate::ops::prelude::*;
 use crate::ops::{directory, people};
 
 /// A change waits for the tenant's shard.
-const TIMEOUT: Duration = Duration::from_secs(45);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(45);
 
 const ACTIVE_DAYS: i64 = 90;
 

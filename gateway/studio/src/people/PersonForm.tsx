@@ -53,7 +53,7 @@ export function PersonForm({ person, knownGroups, onClose }: Props) {
             <TextField label="Name" value={name} onChange={setName} required autofocus />
             <TextField
                 label="Groups"
-                hint="Separated by commas. Groups are labels and grant nothing."
+                hint="Separated by commas. A group can be a member of projects."
                 suggestions={knownGroups}
                 value={groups}
                 onChange={setGroups}

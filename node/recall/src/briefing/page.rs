@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use waggle_domain::base::kind::{Confidence, Kind, Relationship};
 use waggle_domain::base::owner::is_end_user;
 use waggle_domain::base::statement::Fingerprint;
-use waggle_domain::governance::repositories::ALL;
+use waggle_domain::governance::repositories::{ALL, THIS_SITE};
 use waggle_domain::graph::attributes::{Category, MemoryAttributes, Provenance};
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::Memory;
@@ -283,7 +283,7 @@ pub(super) fn is_needed(summary: &Summary) -> bool {
 /// end users keeps its place.
 pub(super) fn prefers_own_lines(request: &Request) -> bool {
     let project = request.scope.project_key();
-    !project.is_empty() && project != ALL && !is_end_user(&project)
+    !project.is_empty() && project != ALL && project != THIS_SITE && !is_end_user(&project)
 }
 
 pub(super) fn lay_out(

@@ -5,7 +5,7 @@ use waggle_domain::base::id::{LinkId, TurnId};
 use waggle_domain::base::kind::{Confidence, Kind, Relationship};
 use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
-use waggle_domain::governance::repositories::ALL;
+use waggle_domain::governance::repositories::{ALL, THIS_SITE};
 use waggle_domain::graph::attributes::{Audience, Category, Placement, Provenance};
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::state::curation::{is_curated, is_extracted};
@@ -186,7 +186,7 @@ impl Summary {
             is_imported: attributes.has(Provenance::Imported),
             is_assistants: is_assistants(memory),
             has_recurred: memory.evidence_count > 1,
-            is_everywhere: project.is_empty() || project == ALL,
+            is_everywhere: project.is_empty() || project == ALL || project == THIS_SITE,
             is_for_team: attributes.audience(&project) == Audience::Team,
             depends_on_reader,
             is_continued: line.continued_in().is_some(),

@@ -16,7 +16,9 @@ pub(super) struct Compiled {
     namespaces: Option<Vec<bool>>,
     /// The namespaces whose memories, and whose turns, the caller may read.
     permitted: Option<[Vec<bool>; 2]>,
-    /// The projects that are not another person's or end user's. `projects` is within them.
+    /// The same for the projects that rules name because they have no namespace of their own.
+    permitted_by_name: Option<[Vec<bool>; 2]>,
+    /// The projects that are not hidden from the caller. `projects` is within them.
     visible: Option<Vec<bool>>,
     projects: Option<Vec<bool>>,
     /// A name that the index does not know passes nothing.
@@ -64,6 +66,7 @@ impl Compiled {
                     .table(|name| roots.iter().any(|root| below(name, root)))
             }),
             permitted: None,
+            permitted_by_name: None,
             visible: None,
             projects: filter.projects.as_ref().map(|keys| {
                 let named = keys.iter().map(String::as_str).filter(|key| !key.is_empty());
@@ -96,7 +99,7 @@ impl Compiled {
             Some(user) => names
                 .projects
                 .table_of(["", user].into_iter().filter(|key| !permissions.hides(key))),
-            None if permissions.has_rules() || permissions.hides_end_users() => {
+            None if permissions.has_rules() || permissions.hides_end_users() || permissions.hides_restricted() => {
                 names.projects.table(|key| !permissions.hides(key))
             }
             None => names.projects.table_of_personal(|key| !permissions.hides(key)),
@@ -114,6 +117,10 @@ impl Compiled {
                 [Right::Read, Right::Transcripts]
                     .map(|right| names.namespaces.table(|name| permissions.allows(right, name)))
             });
+        if let Some(permissions) = permissions.filter(|permissions| permissions.names_projects()) {
+            let table = |right| names.projects.table(|key| permissions.allows_by_name(right, key));
+            self.permitted_by_name = Some([Right::Read, Right::Transcripts].map(table));
+        }
         self
     }
 
@@ -142,10 +149,16 @@ impl Compiled {
                 .visible
                 .as_ref()
                 .is_none_or(|passes| passes[columns.project[slot] as usize])
-            && self
-                .permitted
-                .as_ref()
-                .is_none_or(|passes| passes[usize::from(columns.is_turn(slot))][columns.namespace[slot] as usize])
+            && self.is_permitted(columns, slot)
+    }
+
+    fn is_permitted(&self, columns: &Columns, slot: usize) -> bool {
+        let Some(by_namespace) = &self.permitted else {
+            return true;
+        };
+        let right = usize::from(columns.is_turn(slot));
+        let is_named = |by_name: &[Vec<bool>; 2]| by_name[right][columns.project[slot] as usize];
+        by_namespace[right][columns.namespace[slot] as usize] || self.permitted_by_name.as_ref().is_some_and(is_named)
     }
 
     fn in_scope(&self, columns: &Columns, slot: usize) -> bool {

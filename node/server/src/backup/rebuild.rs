@@ -5,6 +5,7 @@
 
 mod check;
 mod erasures;
+mod members;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -19,6 +20,7 @@ use waggle_domain::base::id::TenantId;
 use waggle_domain::base::time::{Millis, Stamp};
 use waggle_domain::cluster::meta::{ApiKey, KeyId, NodeInfo, NodeState, Placement, ShardId};
 use waggle_domain::cluster::unit::Unit;
+use waggle_domain::governance::members::Projects;
 use waggle_domain::governance::policy::{Pattern, Policy};
 use waggle_domain::query::people::People;
 use waggle_domain::state::tables::typed::{self, TenantRows};
@@ -111,6 +113,8 @@ pub struct Rebuild {
     installed: BTreeMap<TenantId, Policy>,
     to_sweep: BTreeSet<TenantId>,
     later: erasures::Later,
+    /// The projects with members in later backups, by the version of their policy.
+    later_projects: BTreeMap<TenantId, BTreeMap<u64, Projects>>,
     /// The keys behind invitations.
     invitations: Vec<KeyId>,
     parent: Option<String>,
@@ -169,6 +173,7 @@ impl Rebuild {
             installed: BTreeMap::new(),
             to_sweep: BTreeSet::new(),
             later: erasures::Later::default(),
+            later_projects: BTreeMap::new(),
             invitations: Vec::new(),
             parent: None,
             keeps_access: false,
@@ -188,7 +193,7 @@ impl Rebuild {
         self.parent = Some(parent).filter(|_| self.placement.format > FormatVersion::FIRST);
     }
 
-    /// Keeps the sign-ins and promotions of the rows that follow. Their end leaves no record that a restore could replay, so this
+    /// Keeps the sign-ins, promotions and members of the rows that follow. Their end leaves no record that a restore could replay, so this
     /// is only for the last known state of a cluster.
     pub const fn keep_access(&mut self) {
         self.keeps_access = true;
@@ -265,6 +270,7 @@ impl Rebuild {
         while !file.is_empty() {
             let (mut effects, mut rows) = (Vec::new(), take_batch(&mut file)?);
             self.note(&rows)?;
+            self.note_projects(&rows);
             rows.retain(|(key, row)| self.later.is_replayed(key, row));
             self.write(rows, &mut |tables, key, row| {
                 effects.push(restore::replay(tables, now, key, row));
@@ -306,8 +312,13 @@ impl Rebuild {
     }
 
     /// Completes the erasures, and reads one tenant instead of finishing the store.
-    pub fn read_tenant<T>(self, tenant: &TenantId, read: impl FnOnce(TenantRows<'_>) -> T) -> Result<T, RebuildError> {
+    pub fn read_tenant<T>(
+        mut self,
+        tenant: &TenantId,
+        read: impl FnOnce(TenantRows<'_>) -> T,
+    ) -> Result<T, RebuildError> {
         self.sweep()?;
+        self.settle_members()?;
         Ok(self
             .database
             .read(self.shard_of(tenant), |tables| read(TenantRows::new(tables, tenant)))?)
@@ -335,8 +346,9 @@ impl Rebuild {
     }
 
     /// Completes the erasures and gives the store its final name.
-    pub fn finish(self) -> Result<Rebuilt, RebuildError> {
+    pub fn finish(mut self) -> Result<Rebuilt, RebuildError> {
         self.sweep()?;
+        self.settle_members()?;
         self.align_policies()?;
         let mut policy = self.database.read(ShardId::META, typed::cluster_policy)?;
         if let Some(parent) = self.parent.clone() {

@@ -210,7 +210,7 @@ impl Engine {
         let shown = |size: usize| {
             if rows
                 .permissions()
-                .is_some_and(|view| view.has_rules() || view.end_user().is_some())
+                .is_some_and(|view| view.has_rules() || view.end_user().is_some() || view.hides_restricted())
             {
                 0
             } else {

@@ -71,6 +71,7 @@ impl Site {
                 let (pattern, rule) = convert::rule_of(&share.rule.unwrap_or_default())
                     .map_err(|why| CallError::invalid("pattern", why))?;
                 let tenant = self.tenant(&share.tenant).await?;
+                self.check_shareable(&tenant, &pattern, rule.send || rule.receive)?;
                 let is_format_7 = self.engine.require_format(FormatVersion::SEVENTH).is_ok();
                 let set = |sharing: &mut Sharing| {
                     if is_format_7 {
@@ -85,10 +86,8 @@ impl Site {
                 )
             }
             Action::Unshare(unshare) => {
-                let pattern: Pattern = unshare
-                    .pattern
-                    .parse()
-                    .map_err(|why: String| CallError::invalid("pattern", why))?;
+                let pattern =
+                    Pattern::of_any_project(&unshare.pattern).map_err(|why| CallError::invalid("pattern", why))?;
                 let tenant = self.tenant(&unshare.tenant).await?;
                 if directory
                     .sharing(&tenant, peer)
@@ -211,7 +210,8 @@ impl Site {
         }
         let rules = convert::rules(&sharing);
         let sends_names = sharing.sends_names();
-        let warnings = Vec::from_iter(team_warning(&sharing).map(str::to_owned));
+        let mut warnings = Vec::from_iter(team_warning(&sharing).map(str::to_owned));
+        warnings.extend(super::members::exclusion_warning(&sharing));
         let policy = encode_policy(&sharing.into_policy());
         if !dry_run {
             let installed = self.at_leader(call(tenant, "", Kind::Install(policy.clone()))).await;

@@ -62,12 +62,7 @@ impl Site {
             return Ok(PolicyReply::default());
         }
         if let Some((tenant, change)) = tenant.as_ref().zip(request.team.and_then(|team| team.change)) {
-            let policy = self.change_team(by, tenant, change).await?;
-            return Ok(PolicyReply {
-                version: policy.version,
-                applied: true,
-                ..PolicyReply::default()
-            });
+            return Box::pin(self.change_team(by, tenant, change, request.dry_run)).await;
         }
         let directory = self.refresh().await?;
         let own = tenant.as_ref().and_then(|tenant| directory.policies.get(tenant));
@@ -199,9 +194,11 @@ impl Site {
         tenant: &TenantId,
         change: impl Fn(&mut Policy) + Sync,
     ) -> Result<Policy, CallError> {
+        let cluster = self.cluster_policy().await?;
         let committed = self.commit(by, |directory| {
             let mut policy = directory.policies.get(tenant).cloned().unwrap_or_default();
             change(&mut policy);
+            super::members::complete(&mut policy, &cluster)?;
             policy.version += 1;
             Ok(Command::SetPolicy(tenant.clone(), policy))
         });
@@ -236,6 +233,7 @@ impl Site {
             let command = Command::SetClusterPolicy(policy.clone());
             self.engine.execute_as(by, ShardId::META, command).await?;
         }
+        Box::pin(self.complete_all(by, &policy)).await?;
         for (shard, reply) in self.ask_shards(self.data_shards(), "", &policy, false).await {
             if reply.is_none() {
                 warnings.push(format!(

@@ -21,10 +21,7 @@ const RECEIVE: Share = Share {
 impl Feed<'_> {
     /// Handles one page of the tenant's records.
     pub(super) async fn evict(&self, request: Evict) -> Result<Reply, CallError> {
-        let pattern: Pattern = request
-            .pattern
-            .parse()
-            .map_err(|why: String| CallError::invalid("pattern", why))?;
+        let pattern = Pattern::of_any_project(&request.pattern).map_err(|why| CallError::invalid("pattern", why))?;
         let read = self.read(move |_, rows, peer| {
             let selected = Sharing::from_rules([(pattern, RECEIVE)]);
             let is_theirs =

@@ -11,7 +11,7 @@ use waggle_domain::base::scope::namespace_of;
 use waggle_domain::cluster::meta::{NodeId, NodeState};
 use waggle_domain::federation::{Peer, Sharing};
 use waggle_domain::governance::policy::Policy;
-use waggle_domain::governance::repositories::ALL;
+use waggle_domain::governance::repositories::{ALL, THIS_SITE};
 use waggle_domain::graph::attributes::Audience;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::query::federation::feed::Outbound;
@@ -207,7 +207,7 @@ pub(super) fn plan(rows: TenantRows<'_>, policy: Policy, peer: &str) -> Vec<site
                 });
             }
         }
-        if share.send {
+        if share.send && project.name != THIS_SITE {
             planned.push(site::Planned {
                 namespace: namespace_of(&project.name),
                 project: project.name.clone(),

@@ -1,10 +1,11 @@
-//! The settings that a tenant's own administrators change: its repositories, and who administers it.
+//! The settings that a tenant's own administrators change: its projects, their members, and who administers it.
 
 use waggle_config::policy_file::{self, Owner};
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::governance::policy::{Pattern, Policy};
 use waggle_domain::governance::repositories::SECTION;
+use waggle_proto::wire::PolicyReply;
 use waggle_proto::wire::team_change::Change;
 
 use super::Site;
@@ -35,9 +36,17 @@ fn set_administrator(policy: &mut Policy, id: &str, is_one: bool) {
 }
 
 impl Site {
-    pub(super) async fn change_team(&self, by: &str, tenant: &TenantId, change: Change) -> Result<Policy, CallError> {
+    pub(super) async fn change_team(
+        &self,
+        by: &str,
+        tenant: &TenantId,
+        change: Change,
+        dry_run: bool,
+    ) -> Result<PolicyReply, CallError> {
         self.engine.require_format(FormatVersion::FIFTH)?;
-        match change {
+        let changed = match change {
+            Change::Members(asked) => return self.change_members(by, tenant, &asked, dry_run).await,
+            Change::Confirm(name) => self.confirm_members(by, tenant, &name).await,
             Change::Repositories(text) => {
                 let file = policy_file::parse(&text, Owner::Tenant);
                 let given = file
@@ -77,6 +86,11 @@ impl Site {
                 self.change_policy(by, tenant, |policy| set_administrator(policy, &id, false))
                     .await
             }
-        }
+        };
+        Ok(PolicyReply {
+            version: changed?.version,
+            applied: true,
+            ..PolicyReply::default()
+        })
     }
 }

@@ -70,10 +70,14 @@ impl Site {
 
     /// The terms of a new invitation, with what they let leave.
     pub(super) async fn propose_terms(&self, peer: &str, proposal: Proposal) -> Result<(Agreement, Offer), CallError> {
-        let list = self.repositories(&self.tenant(&proposal.tenant).await?).await?;
+        let tenant = self.tenant(&proposal.tenant).await?;
+        let list = self.repositories(&tenant).await?;
+        for name in &proposal.patterns {
+            self.check_shareable(&tenant, &pattern_of(name)?, true)?;
+        }
         let mut names = BTreeSet::from_iter(proposal.patterns);
         if proposal.team {
-            let why = "this tenant has no list of shared projects; make one with `waggle repository add`, or name them with --share";
+            let why = "this tenant has no list of shared projects; make one with `waggle project add`, or name them with --share";
             let listed = list
                 .shared
                 .as_ref()
@@ -89,14 +93,18 @@ impl Site {
         };
         let mut sharing = Sharing::from_rules([]);
         for name in &names {
-            sharing.set(pattern_of(name)?, Some(share));
+            let pattern = pattern_of(name)?;
+            if !self.is_restricted(&tenant, &pattern) {
+                sharing.set(pattern, Some(share));
+            }
         }
         // A renamed repository has its memory under both names.
         let mut aliases = Vec::new();
         for alias in &list.aliases {
             let (covered, others): (Vec<_>, Vec<_>) =
                 alias.splitn(2, '=').partition(|name| sharing.of_project(name).send);
-            if !covered.is_empty() {
+            let is_restricted = |name: &str| self.directory().sharing(&tenant, peer).excludes(name);
+            if !covered.is_empty() && !alias.splitn(2, '=').any(is_restricted) {
                 aliases.push(alias.clone());
                 for name in others {
                     sharing.set(pattern_of(name)?, Some(share));
@@ -165,6 +173,9 @@ impl Site {
                 },
             );
         }
+        if rules.keys().any(Pattern::is_project_name) {
+            self.engine.require_format(FormatVersion::EIGHTH)?;
+        }
         let tenant = super::tenant_of(&terms.tenant)?;
         let id = tenant.clone();
         if self
@@ -221,7 +232,12 @@ fn pattern_of(name: &str) -> Result<Pattern, CallError> {
             "an invitation cannot share personal memory",
         ));
     }
-    name.parse().map_err(|why: String| CallError::invalid("patterns", why))
+    Pattern::of_any_project(name).map_err(|why| CallError::invalid("patterns", why))
+}
+
+/// A name from a peer as one word of a shell command.
+fn quoted(name: impl ToString) -> String {
+    format!("'{}'", name.to_string().replace('\'', r"'\''"))
 }
 
 /// The commands that give this site's people the same projects. Its list decides who reads their work, so no peer changes it.
@@ -232,8 +248,8 @@ fn missing_entries(tenant: &str, list: &Repositories, rules: &Rules, aliases: &[
         Vec::from_iter(names.filter(|name| ![ALL, "*", "default"].contains(&name.as_str()) && !list.admits(name)));
     if !unlisted.is_empty() {
         warnings.push(format!(
-            "what people here write in some of these stays personal; run `waggle repository add '{}' --tenant-id {tenant}`",
-            unlisted.join("' '")
+            "what people here write in some of these stays personal; run `waggle project add {} --tenant-id {tenant}`",
+            Vec::from_iter(unlisted.iter().map(quoted)).join(" ")
         ));
     }
     for (new, old) in aliases.iter().filter_map(|alias| alias.split_once('=')) {
@@ -241,7 +257,9 @@ fn missing_entries(tenant: &str, list: &Repositories, rules: &Rules, aliases: &[
             && name_key(list.resolve(&new.to_string())) != old.to_string()
         {
             warnings.push(format!(
-                "the other site has renamed a repository; run `waggle repository rename '{old}' '{new}' --tenant-id {tenant}`"
+                "the other site has renamed a repository; run `waggle project rename {} {} --tenant-id {tenant}`",
+                quoted(old),
+                quoted(new)
             ));
         }
     }

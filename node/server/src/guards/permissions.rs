@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use waggle_domain::base::id::MemoryId;
-use waggle_domain::base::scope::{name_key, namespace_of};
+use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::permissions::{Permissions, Right};
 use waggle_domain::graph::transcript::{Counters, TenantState};
 use waggle_domain::state::clear::{Clear, ClearTarget};
@@ -13,6 +13,7 @@ use waggle_domain::state::guards::{Permission, Stored};
 use waggle_domain::state::outcome::{Outcome, Rejection};
 use waggle_domain::state::tables::typed::TenantRows;
 
+use super::access::WriteAccess;
 use crate::call::Call;
 use crate::error::CallError;
 
@@ -27,13 +28,10 @@ pub(crate) fn needs_unrestricted() -> CallError {
 
 /// Refuses a command unless the caller may write to everything that it names. Returns the first outcome of a repeated
 /// deletion, whose link can no longer be checked.
-pub(crate) async fn authorize(
-    call: &Call,
-    permissions: &Permissions,
-    command: &Command,
-) -> Result<Option<Outcome>, CallError> {
+pub(crate) async fn authorize(call: &Call, command: &Command) -> Result<Option<Outcome>, CallError> {
+    let access = WriteAccess::of(call).await?;
     let items = match command.guards().permission {
-        Permission::Project(project) => return require_write(permissions, project).map(|()| None),
+        Permission::Project(project) => return access.require(project).map(|()| None),
         Permission::Items(items) => items,
         Permission::Unrestricted => {
             return match (command, &call.viewer.end_user) {
@@ -43,7 +41,7 @@ pub(crate) async fn authorize(
                         ..
                     }),
                     Some(user),
-                ) if name_key(name) == *user => require_write(permissions, user).map(|()| None),
+                ) if name_key(name) == *user => access.require(user).map(|()| None),
                 _ => Err(needs_unrestricted()),
             };
         }
@@ -58,7 +56,7 @@ pub(crate) async fn authorize(
         Err(missing) => return Err(missing.into()),
     };
     for project in projects {
-        require_write(permissions, &project)?;
+        access.require(&project)?;
     }
     Ok(None)
 }
@@ -101,18 +99,6 @@ pub(super) fn projects_of(rows: TenantRows<'_>, items: &[Stored]) -> Result<Vec<
         }
     }
     Ok(projects)
-}
-
-fn require_write(permissions: &Permissions, project: &str) -> Result<(), CallError> {
-    let namespace = namespace_of(project);
-    if permissions.allows(Right::Write, &namespace) {
-        return Ok(());
-    }
-    let what = format!(
-        "this credential may not write to the namespace '{namespace}'; it has {}",
-        permissions.words().join(", ")
-    );
-    Err(CallError::rejected("authorization_failed", what))
 }
 
 /// Counts the visible links that start in a chosen project, which a restricted view's counters leave out. Returns the most

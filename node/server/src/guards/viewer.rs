@@ -1,19 +1,22 @@
-//! Keeps writes out of other people's personal projects, and an end user's writes inside their own project.
+//! Checks each project that a command would change: an end user's writes stay inside their own, and nobody's reach a personal
+//! project of another or one with other members.
 
 use std::collections::BTreeSet;
 
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::Principal;
-use waggle_domain::base::owner::{PERSONAL, person_of};
+use waggle_domain::base::owner::person_of;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::viewer::Viewer;
 use waggle_domain::graph::attributes::MemoryAttributes;
 use waggle_domain::graph::record::Record;
+use waggle_domain::state::clear::ClearTarget;
 use waggle_domain::state::command::Command;
-use waggle_domain::state::guards::{Permission, Stored};
+use waggle_domain::state::guards::{Permission, Redaction, Stored};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire;
 
+use super::access::WriteAccess;
 use super::permissions::projects_of;
 use crate::call::Call;
 use crate::error::CallError;
@@ -28,13 +31,40 @@ pub(crate) fn read(viewer: wire::Viewer) -> Viewer {
 }
 
 pub(crate) async fn authorize(call: &Call, command: &Command) -> Result<(), CallError> {
-    match (command, command.guards().permission) {
-        _ if call.viewer.is_privileged => Ok(()),
+    if call.viewer.is_privileged {
+        return Ok(());
+    }
+    let guards = command.guards();
+    match (command, guards.permission) {
         (Command::ImportRecords(import), _) => authorize_import(call, &import.records).await,
-        (_, Permission::Project(project)) => require(&call.viewer, &name_key(project)),
-        (_, Permission::Items(items)) => authorize_items(call, items).await,
-        // Clearing checks its own scope. The others are upkeep, or decisions on writes that were checked.
+        (Command::Clear(clear), Permission::Unrestricted) => authorize_clear(call, &clear.target).await,
+        (_, Permission::Project(project)) => {
+            let access = WriteAccess::of(call).await?;
+            access.require(project)?;
+            if guards.redaction == Redaction::Request {
+                access.require_intended(call, project).await?;
+            }
+            Ok(())
+        }
+        (_, Permission::Items(items)) => {
+            let joins = matches!(command, Command::StoreLink(_) | Command::Canonicalize(_));
+            authorize_items(call, items, joins).await
+        }
+        // Upkeep, or decisions on writes that were checked.
         (_, Permission::Unrestricted) => Ok(()),
+    }
+}
+
+async fn authorize_clear(call: &Call, target: &ClearTarget) -> Result<(), CallError> {
+    let access = WriteAccess::of(call).await?;
+    match target {
+        ClearTarget::Project(project) => access.require_membership(project),
+        ClearTarget::All if access.has_members() => Err(CallError::rejected(
+            "authorization_failed",
+            "only an administrator clears projects that have members",
+        )),
+        // A session without a project has been split into those that the caller may clear.
+        ClearTarget::All | ClearTarget::Session { .. } => Ok(()),
     }
 }
 
@@ -59,16 +89,6 @@ pub(crate) fn with_audience(call: &Call, mut command: Command) -> Command {
     command
 }
 
-fn require(viewer: &Viewer, project_key: &str) -> Result<(), CallError> {
-    let why = match viewer.end_user {
-        _ if project_key == PERSONAL => "only the argument `project` can name the personal project by this alias",
-        _ if viewer.writes(project_key) => return Ok(()),
-        Some(_) => "a call for an end user can change only that user's memory",
-        None => "only its owner can write to a personal project",
-    };
-    Err(CallError::rejected("authorization_failed", why))
-}
-
 /// The projects of the items that exist, and whether all do.
 fn keys_of(rows: TenantRows<'_>, items: &[Stored]) -> (BTreeSet<String>, bool) {
     let found: Vec<Vec<String>> = items
@@ -81,7 +101,8 @@ fn keys_of(rows: TenantRows<'_>, items: &[Stored]) -> (BTreeSet<String>, bool) {
     )
 }
 
-async fn authorize_items(call: &Call, items: Vec<Stored>) -> Result<(), CallError> {
+/// `joins` says that the command links or merges the items.
+async fn authorize_items(call: &Call, items: Vec<Stored>, joins: bool) -> Result<(), CallError> {
     let all = call.unfiltered();
     let find = |items: Vec<Stored>| all.read_few(move |_, rows| Ok(keys_of(rows, &items)));
     let (mut keys, is_complete) = find(items.clone()).await?;
@@ -90,7 +111,8 @@ async fn authorize_items(call: &Call, items: Vec<Stored>) -> Result<(), CallErro
         call.linearize().await?;
         keys = find(items.clone()).await?.0;
     }
-    if keys.iter().any(|key| !call.viewer.reads(key)) {
+    let access = WriteAccess::of(call).await?;
+    if keys.iter().any(|key| access.is_secret(key)) {
         // In the caller's view this fails as it does for an item that never existed.
         call.read(move |_, rows| Ok(projects_of(rows, &items)?)).await?;
     }
@@ -98,7 +120,15 @@ async fn authorize_items(call: &Call, items: Vec<Stored>) -> Result<(), CallErro
         let why = "a personal memory cannot be linked to another project, where colleagues would notice it";
         return Err(CallError::invalid("project", why));
     }
-    keys.iter().try_for_each(|key| require(&call.viewer, key))
+    for key in &keys {
+        access.require(key)?;
+    }
+    if let Some(first) = keys.first().filter(|_| joins) {
+        for other in keys.iter().skip(1) {
+            access.require_same_readers(first, other)?;
+        }
+    }
+    Ok(())
 }
 
 /// A file names projects, and by their IDs stored items.
@@ -130,12 +160,16 @@ async fn authorize_import(call: &Call, records: &[Record]) -> Result<(), CallErr
             Record::Tombstone(..) => {}
         }
     }
-    if call.read_few(|_, rows| Ok(rows.permissions().is_some())).await? {
-        keys.extend(
-            call.unfiltered()
-                .read(move |_, rows| Ok(keys_of(rows, &items).0))
-                .await?,
-        );
+    let access = WriteAccess::of(call).await?;
+    for key in &keys {
+        access.require(key)?;
+        access.require_intended(call, key).await?;
     }
-    keys.iter().try_for_each(|key| require(&call.viewer, key))
+    if access.has_members() || call.read_few(|_, rows| Ok(rows.permissions().is_some())).await? {
+        let all = call.unfiltered();
+        for key in all.read(move |_, rows| Ok(keys_of(rows, &items).0)).await? {
+            access.require(&key)?;
+        }
+    }
+    Ok(())
 }

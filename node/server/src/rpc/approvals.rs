@@ -73,8 +73,10 @@ async fn decide(engine: &Arc<Engine>, mut request: DecideApprovalRequest) -> Res
             return Err(CallError::invalid("id", why));
         }
         call.propose(command).await?;
+        // An approver need not be among those who write to a read-only project.
+        let approver = call.clone().regardless_of_members();
         if let Some(held) = &held {
-            Box::pin(super::prompt_links::after_approval(&call, held)).await;
+            Box::pin(super::prompt_links::after_approval(&approver, held)).await;
         }
         if let Some(Entry {
             principal,
@@ -82,7 +84,7 @@ async fn decide(engine: &Arc<Engine>, mut request: DecideApprovalRequest) -> Res
             ..
         }) = held
         {
-            let mut requester = call.clone();
+            let mut requester = approver;
             requester.principal = principal;
             if let Err(error) = super::handoff::extract_approved(&requester, &stored).await {
                 tracing::warn!(

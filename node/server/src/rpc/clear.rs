@@ -8,6 +8,7 @@ use std::sync::Arc;
 use waggle_config::limits::CLEAR_ROWS_PER_STEP;
 use waggle_domain::base::id::LinkId;
 use waggle_domain::base::scope::{Scope, name_key};
+use waggle_domain::governance::permissions::Right;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::query::ownership::outlives_session;
 use waggle_domain::state::clear::{Clear, ClearTarget, Cleared};
@@ -81,20 +82,24 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ClearRequest) -> Resul
     ))
 }
 
-/// A session without a project is cleared in every project, except in the personal ones of others.
+/// A session without a project is cleared in every project, except in those to which the caller may not write.
 async fn visible_parts(call: &Call, target: ClearTarget) -> Result<Vec<ClearTarget>, CallError> {
     let ClearTarget::Session { project: None, session } = target.clone() else {
         return Ok(vec![target]);
     };
     call.linearize().await?;
-    let viewer = Arc::clone(&call.viewer);
+    let caller = call.clone();
     call.unfiltered()
         .read(move |_, rows| {
+            // A caller with rules is refused whole, and is not given a part.
+            let view = caller.view(rows).filter(|view| !view.has_rules());
+            let view = view.map(|view| view.hiding_end_users(false));
+            let writes = |key: &String| view.as_ref().is_none_or(|view| view.allows_project(Right::Write, key));
             let keys = rows
                 .project_keys("", usize::MAX)
                 .into_iter()
                 .filter(|key| rows.session(key, &session).is_some());
-            let (own, hidden): (Vec<String>, Vec<String>) = keys.partition(|key| viewer.writes(key));
+            let (own, hidden): (Vec<String>, Vec<String>) = keys.partition(writes);
             let part = |key| ClearTarget::Session {
                 project: Some(key),
                 session: session.clone(),

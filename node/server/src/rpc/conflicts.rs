@@ -25,7 +25,7 @@ pub(super) async fn handle(
     request: ListConflictsRequest,
 ) -> Result<ListConflictsReply, CallError> {
     let call = Call::new(engine, request.context)?;
-    let scope = Scoped::of(&wire::scope_of(request.scope)?);
+    let scope = wire::scope_of(request.scope)?;
     if !(1..=LISTED_MAX).contains(&request.limit) {
         return Err(CallError::invalid(
             "limit",
@@ -33,6 +33,7 @@ pub(super) async fn handle(
         ));
     }
     call.linearize().await?;
+    let scope = Scoped::resolve(&call, &scope).await?;
     scope.warm(&call).await?;
     let shard = call.shard;
     call.read(move |engine, rows| {

@@ -22,6 +22,7 @@ use waggle_recall::episode::is_of_episode;
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
+use crate::guards::access::WriteAccess;
 use crate::guards::permissions::require_reading;
 
 /// Most positions of a session that one call covers.
@@ -39,10 +40,11 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: CurationRequest) -> Re
         Action::Undo(_) => Some(String::new()),
         Action::Pending(_) => None,
     };
-    if let Some((permissions, project)) = call.view().zip(project) {
+    call.linearize().await?;
+    if let Some((permissions, project)) = call.current_view().await?.zip(project) {
+        WriteAccess::of(&call).await?.require_membership(&project)?;
         require_reading(&permissions, &project)?;
     }
-    call.linearize().await?;
     match action {
         Action::Pending(filter) => {
             call.read(move |engine, rows| read::pending(rows, &filter, engine.now(rows)))

@@ -32,7 +32,7 @@ const THRESHOLDS: std::ops::RangeInclusive<u32> = plan::CANDIDATE_THOUSANDTHS..=
 pub(super) async fn handle(engine: &Arc<Engine>, request: DuplicatesRequest) -> Result<DuplicatesReply, CallError> {
     let call = Call::new(engine, request.context)?;
     let scope = wire::scope_of(request.scope)?;
-    let (project_key, scope) = (scope.project_key(), Scoped::of(&scope));
+    let project_key = scope.project_key();
     let threshold = request.threshold_thousandths;
     if !THRESHOLDS.contains(&threshold) {
         return Err(CallError::invalid(
@@ -45,6 +45,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: DuplicatesRequest) -> 
         ));
     }
     call.linearize().await?;
+    let scope = Scoped::resolve(&call, &scope).await?;
     let shard = call.shard;
     call.warm(&project_key).await?;
     call.read(move |engine, rows| {

@@ -34,7 +34,8 @@ pub(super) async fn select(
         .filter(|(at, new)| is_kept[*at] && is_assistants(new));
     let statements: Vec<_> = by_assistant.map(|(at, new)| (at, new.statement.clone())).collect();
     if !statements.is_empty() {
-        let (reader, project_key) = (call.for_deletion_check(&scope.project), scope.project_key());
+        let reader = call.for_deletion_check(&scope.project).await?;
+        let project_key = scope.project_key();
         let deleted = reader.read_few(move |_, rows| {
             let deleted = statements
                 .iter()

@@ -22,6 +22,7 @@ use waggle_proto::wire::{self, HandoffReply, HandoffRequest};
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
+use crate::guards::access::WriteAccess;
 use crate::plan;
 use input::Given;
 use sequence::Sequence;
@@ -68,6 +69,8 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: HandoffRequest) -> Res
     if let Some(home) = home::elsewhere(&handoff.call, &handoff.scope).await? {
         (handoff.scope.project, handoff.reply.is_elsewhere) = (home, true);
     }
+    let access = WriteAccess::of(&handoff.call).await?;
+    access.require_membership(&handoff.scope.project)?;
     messages = input::settle_identities(&handoff.call, &handoff.scope, messages).await?;
     let continues = !handoff.scope.session_id.is_empty() || request.first_position > 0;
     let mut sequence = Sequence::read(&handoff.call, &handoff.scope, &messages, continues).await?;

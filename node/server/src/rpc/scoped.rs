@@ -1,4 +1,4 @@
-//! Which memories a listing is about: exactly the project, the session and the agent that were given.
+//! Which memories a listing is about: the project under all its names, the session and the agent that were given.
 
 use waggle_domain::base::scope::{Scope, name_key};
 use waggle_domain::base::time::Millis;
@@ -54,21 +54,19 @@ pub(super) struct Walked {
 }
 
 impl Scoped {
-    pub(super) fn of(scope: &Scope) -> Self {
+    /// A project means what is stored under any of its names. The call must have been linearized.
+    pub(super) async fn resolve(call: &Call, scope: &Scope) -> Result<Self, CallError> {
         let given = |key: String| (!key.is_empty()).then_some(key);
-        Self {
-            projects: given(scope.project_key()).map(|key| vec![key]),
+        let mut projects = None;
+        if let Some(key) = given(scope.project_key()) {
+            let names = call.read_few(move |_, rows| Ok([vec![key.clone()], rows.other_names(&key)].concat()));
+            projects = Some(names.await?);
+        }
+        Ok(Self {
+            projects,
             agent: given(scope.agent_key()),
             session: given(scope.session_id.clone()),
-        }
-    }
-
-    /// The same with what is stored under the project's other names.
-    pub(super) fn with_other_names(mut self, rows: TenantRows<'_>) -> Self {
-        if let Some(keys) = &mut self.projects {
-            keys.extend(rows.other_names(&keys[0]));
-        }
-        self
+        })
     }
 
     pub(super) fn projects(&self) -> Option<&[String]> {

@@ -19,6 +19,7 @@ use waggle_store::{Fault, Lookups};
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
+use crate::guards::access::WriteAccess;
 
 /// Most projects, agents and sessions of one answer, each: the most recently used. A caller who pages gets further names.
 const LISTED_MAX: usize = 1_000;
@@ -35,6 +36,20 @@ pub(super) async fn handle(engine: &Arc<Engine>, mut request: ListScopesRequest)
         let scope = waggle_proto::wire::scope_of(Some(scope))?;
         let home = super::handoff::home::elsewhere(&call, &scope).await?;
         (request.project, request.project_only) = (home.unwrap_or(scope.project), true);
+    }
+    if request.checks_membership {
+        WriteAccess::of(&call).await?.require_membership(&request.project)?;
+        return Ok(ListScopesReply::default());
+    }
+    if !request.activity_of.is_empty() {
+        let activity = move |engine: &Engine, rows: TenantRows<'_>| {
+            Ok(super::project_activity::of(
+                rows,
+                &request.activity_of,
+                engine.now(rows),
+            ))
+        };
+        return call.read(activity).await;
     }
     if request.directory {
         return call.read(move |_, rows| Ok(directory(rows, request.for_write))).await;
@@ -189,6 +204,7 @@ fn listed(
         sessions,
         namespaces,
         truncated,
+        writers: Vec::new(),
     })
 }
 
@@ -228,7 +244,7 @@ fn directory(rows: TenantRows<'_>, for_write: bool) -> ListScopesReply {
     }
 }
 
-fn project_info(project: Project) -> ProjectInfo {
+pub(super) fn project_info(project: Project) -> ProjectInfo {
     ProjectInfo {
         memories: project.counters.memories(),
         turns: project.counters.turns,

@@ -9,6 +9,7 @@ use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::graph::memory::{Memory, State};
+use waggle_domain::graph::transcript::Counters;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{ConnectedMemory, LinkCount, StatsReply, StatsRequest};
 use waggle_recall::project::Summaries;
@@ -30,36 +31,36 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StatsRequest) -> Resul
     let shard = call.shard;
     // The feed is shared with all other end users.
     let listed = call.viewer.end_user.clone().unwrap_or_else(|| request.project.clone());
-    let scope = Scoped::of(&Scope {
+    let listed = Scope {
         project: listed,
         ..Scope::default()
-    });
+    };
+    let scope = Scoped::resolve(&call, &listed).await?;
     scope.warm(&call).await?;
     call.read(move |engine, rows| {
         let memories = scope.select(engine, shard, rows, Also::ScheduledAndClosed)?;
-        Ok(counted(engine, shard, rows, &request.project, memories.as_ref()))
+        let names = scope.projects().filter(|_| !request.project.trim().is_empty());
+        Ok(counted(engine, shard, rows, names, memories.as_ref()))
     })
     .await
 }
 
+/// `names` are the keys of one project, or `None` for all that the caller reads.
 fn counted(
     engine: &Engine,
     shard: ShardId,
     rows: TenantRows<'_>,
-    project: &str,
+    names: Option<&[String]>,
     memories: Option<&Summaries>,
 ) -> StatsReply {
     let now = engine.now(rows);
     let mut state = rows.state();
-    let project_row = rows.project(project);
-    let all = project.trim().is_empty();
-    let mut counters = if all {
-        state.counters.clone()
-    } else {
-        project_row.clone().unwrap_or_default().counters
+    let stored = Vec::from_iter(names.into_iter().flatten().filter_map(|key| rows.project(key)));
+    let mut counters = match names {
+        Some(_) => Counters::of_all(&stored),
+        None => state.counters.clone(),
     };
-    let project_key = waggle_domain::base::scope::name_key(project);
-    let in_project = |key: &str| all || key == project_key;
+    let in_project = |key: &str| names.is_none_or(|names| names.iter().any(|name| name == key));
     if rows.permissions().is_some_and(|permissions| permissions.has_rules()) {
         state.most_connected = crate::guards::permissions::count_links(rows, in_project, &mut counters);
     } else if let Some(memories) = memories {
@@ -109,7 +110,7 @@ fn counted(
             })
             .collect(),
         most_recent: recent.iter().map(|memory| views::brief(rows, memory, now).0).collect(),
-        project_known: all || project_row.is_some(),
+        project_known: names.is_none() || !stored.is_empty(),
     }
 }
 

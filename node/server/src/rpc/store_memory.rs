@@ -2,6 +2,7 @@
 
 mod copy;
 mod input;
+mod relocate;
 mod reply;
 pub(super) mod supersede;
 
@@ -41,6 +42,9 @@ pub(super) async fn handle(
     let call = Call::new(engine, request.context.take())?;
     call.check_leads()?;
     let scope = wire::scope_of(request.scope.take())?;
+    if request.moves {
+        return Box::pin(relocate::handle(&call, &scope.project, &request)).await;
+    }
     let now = engine.clock.wall();
     let kind = input::check(&request)?;
 

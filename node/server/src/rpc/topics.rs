@@ -43,6 +43,8 @@ struct Asked {
     shard: ShardId,
     tenant: TenantId,
     scope: Scoped,
+    /// The restricted projects that it leaves out.
+    hidden: Vec<String>,
     applied_index: u64,
     hour: i64,
 }
@@ -67,13 +69,19 @@ pub(super) async fn handle(
 ) -> Result<TopicsReply, CallError> {
     let call = Call::new(engine, request.context)?;
     let given = wire::scope_of(request.scope)?;
-    let scope = Scoped::of(&given);
     let applied_index = call.linearize().await?;
+    let scope = Scoped::resolve(&call, &given).await?;
     scope.warm(&call).await?;
+    let standings = call.current_view().await?.and_then(|view| view.standings().cloned());
     let asked = Asked {
         shard: call.shard,
         tenant: call.tenant.clone(),
         scope,
+        hidden: standings
+            .iter()
+            .flat_map(|all| all.hidden())
+            .map(str::to_owned)
+            .collect(),
         applied_index,
         hour: engine.clock.wall().0 / HOUR_MILLIS,
     };
@@ -96,13 +104,13 @@ pub(super) async fn handle(
     });
     // This also checks that the tenant is here and open, which a kept response does not.
     if is_private.await? {
-        // The cache is shared by all callers of a tenant.
+        // The cache is shared by all callers of a tenant who read the same restricted projects.
         let uncached = call.read(move |engine, rows| found(engine, asked.shard, rows, &asked.scope));
         let mut reply = uncached.await?;
         reply.topics.truncate(shown);
         return Ok(reply);
     }
-    let shared = Permissions::of_viewer(None, &Arc::default());
+    let shared = Permissions::of_viewer(None, &Arc::default()).with_standings(standings);
     let (shard, tenant, cache) = (call.shard, call.tenant.clone(), Arc::clone(cache));
     let blocking = engine.blocking(move |engine| {
         // Equal questions wait for one answer instead of each making it. One that rests on rows that could not be read is not kept.

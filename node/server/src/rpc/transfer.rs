@@ -6,6 +6,8 @@ mod get;
 mod import;
 mod list;
 
+pub(super) use import::import_records;
+
 use std::sync::Arc;
 
 use tokio_stream::wrappers::ReceiverStream;

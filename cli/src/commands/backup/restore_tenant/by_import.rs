@@ -51,6 +51,9 @@ pub(super) fn run(args: &Args) -> Result<()> {
     let returns_to = cluster["cluster_id"].as_str().filter(|_| exists && target == tenant);
     restore::restore(&args.selection, &NewCluster::in_directory(data.clone()), returns_to)?;
     let server = Server::start(dir.path(), &data)?;
+    if !super::members::of_tenant(&server.admin, tenant)?.is_empty() {
+        return Err(super::members::needs_upgrade());
+    }
     let source = TemporaryKey::create(&server.admin, tenant, |key| {
         ClientArgs::with_token(&server.url, key, None)
     })?;

@@ -1,5 +1,5 @@
-//! A tenant's rows as one caller sees them: without other people's personal projects, without other end users, and within
-//! the caller's namespace permissions.
+//! A tenant's rows as one caller sees them: without other people's personal projects, without restricted projects of which
+//! the caller is no member, without other end users, and within the caller's namespace permissions.
 //!
 //! A kind of row that is not listed here is hidden.
 
@@ -14,6 +14,7 @@ use crate::base::id::{Item, MemoryId, Principal, TurnId};
 use crate::base::owner::PERSONAL;
 use crate::base::scope::Scope;
 use crate::base::time::Millis;
+use crate::governance::approval::Approval;
 use crate::governance::permissions::{Permissions, Right};
 use crate::graph::attributes::Audience;
 use crate::graph::change::{Change, ChangeKind};
@@ -35,6 +36,9 @@ pub struct Restricted<'a> {
     permissions: &'a Permissions,
     visible: RefCell<BTreeMap<Item, bool>>,
     own: end_user::OwnKeys,
+    hides_restricted: bool,
+    /// The rows of the hidden restricted projects, by key.
+    restricted: OnceCell<BTreeMap<String, Project>>,
     counters: OnceCell<Counters>,
     /// The agents of readable sessions by key, with their last use there.
     agents: OnceCell<BTreeMap<String, Millis>>,
@@ -47,6 +51,7 @@ impl<'a> TenantRows<'a> {
             permissions.has_rules()
                 || permissions.end_user().is_some()
                 || permissions.hides_end_users()
+                || permissions.hides_restricted()
                 || !self.personal_projects(1).is_empty()
         };
         let Some(permissions) = permissions.filter(hides_something) else {
@@ -70,6 +75,22 @@ impl<'a> TenantRows<'a> {
         .collect()
     }
 
+    /// A project and those below its name, with their keys.
+    #[doc(hidden)]
+    pub fn projects_under(&self, root: &str, limit: usize) -> Vec<(String, Project)> {
+        // '0' follows '/'.
+        let [from, to] = ["", "0"].map(|end| TenantKey::Project(format!("{root}{end}")));
+        let mut projects = Vec::new();
+        for (key, row) in self.range(from, to, limit) {
+            if let (TenantKey::Project(key), Row::Project(project)) = (key, row)
+                && (key == root || key[root.len()..].starts_with('/'))
+            {
+                projects.push((key, project));
+            }
+        }
+        projects
+    }
+
     /// What these rows are filtered by. Data from elsewhere, such as the recall index, needs the same filter.
     pub fn permissions(&self) -> Option<&'a Permissions> {
         self.permissions
@@ -84,6 +105,8 @@ impl<'a> Restricted<'a> {
             permissions,
             visible: RefCell::default(),
             own: end_user::OwnKeys::default(),
+            hides_restricted: permissions.hides_restricted(),
+            restricted: OnceCell::new(),
             counters: OnceCell::new(),
             agents: OnceCell::new(),
         }
@@ -158,6 +181,16 @@ impl<'a> Restricted<'a> {
                 .is_none_or(|other| self.sees_memory(other) && self.sees_memory(change.memory))
     }
 
+    fn reads_namespace(&self, namespace: &str) -> bool {
+        self.permissions.allows(Right::Transcripts, namespace) && !self.permissions.hides(namespace)
+    }
+
+    /// Only its members review a write to a restricted project.
+    fn sees_approval(&self, approval: &Approval) -> bool {
+        let mut keys = approval.projects.iter();
+        keys.all(|key| self.permissions.as_member(Right::Read, key).is_ok())
+    }
+
     /// For rows that are shown whole or not at all.
     fn sees_key(&self, key: &TenantKey) -> bool {
         let has_rules = self.permissions.has_rules();
@@ -179,12 +212,23 @@ impl<'a> Restricted<'a> {
             | TenantKey::Vector(Item::Turn(id))
             | TenantKey::AwaitsVector(Item::Turn(id))
             | TenantKey::Transcript(TranscriptKey::Info(id) | TranscriptKey::Body(id)) => self.sees_turn(*id),
-            TenantKey::Transcript(TranscriptKey::Totals(namespace) | TranscriptKey::Queued(_, namespace, ..)) => {
-                self.permissions.allows(Right::Transcripts, namespace) && !self.permissions.hides(namespace)
+            TenantKey::Transcript(TranscriptKey::Totals(namespace)) => {
+                self.reads_namespace(namespace) && !self.counts_restricted_turns(namespace)
+            }
+            TenantKey::Transcript(TranscriptKey::Queued(_, namespace, _, id)) => {
+                self.reads_namespace(namespace) && (!self.hides_restricted || self.sees_turn(*id))
             }
             // These IDs tell recall how much of a turn to leave out. The trash itself stays hidden.
             TenantKey::Removal(RemovalKey::Dependent(source, _)) => self.all.is_erased(*source),
-            TenantKey::Federation(_) | TenantKey::Retention | TenantKey::Approvals | TenantKey::Held(_) => !has_rules,
+            TenantKey::Held(id) if self.hides_restricted => {
+                !has_rules
+                    && self
+                        .all
+                        .approvals()
+                        .find(*id)
+                        .is_some_and(|one| self.sees_approval(one))
+            }
+            TenantKey::Federation(_) | TenantKey::Retention | TenantKey::Held(_) => !has_rules,
             _ => false,
         }
     }
@@ -212,8 +256,9 @@ impl<'a> Restricted<'a> {
             (_, Row::Link(link)) if self.sees_link(&link) => Some(Row::Link(link)),
             (_, Row::Change(change)) if self.sees_change(&change) => Some(Row::Change(change)),
             (_, Row::Turn(mut turn)) if self.note(Item::Turn(turn.id), self.reads_transcripts(&turn.scope.project)) => {
-                turn.memories
-                    .retain(|id| !self.permissions.has_rules() || self.sees_memory(*id));
+                if self.permissions.has_rules() || self.hides_restricted {
+                    turn.memories.retain(|id| self.sees_memory(*id));
+                }
                 Some(Row::Turn(turn))
             }
             (TenantKey::Session(project, _), Row::Session(mut session)) if self.reads(project) => {
@@ -226,7 +271,13 @@ impl<'a> Restricted<'a> {
             (TenantKey::Project(name), Row::Project(project)) if self.reads(name) => {
                 Some(Row::Project(self.project(name, project)))
             }
-            (_, row @ Row::Agent(_)) if !self.permissions.has_rules() && self.permissions.end_user().is_none() => {
+            (_, Row::Approvals(mut approvals)) if !self.permissions.has_rules() => {
+                approvals.all.retain(|approval| self.sees_approval(approval));
+                Some(Row::Approvals(approvals))
+            }
+            (_, row @ Row::Agent(_))
+                if !self.permissions.has_rules() && self.permissions.end_user().is_none() && !self.hides_restricted =>
+            {
                 Some(row)
             }
             // An agent's counters span namespaces.

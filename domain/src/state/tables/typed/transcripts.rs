@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::{ID_MAX, ID_MIN, TenantRows, cluster_policy};
 use crate::base::id::{ErasedId, MessageId, TurnId};
 use crate::base::time::Millis;
-use crate::governance::policy::Policies;
+use crate::governance::policy::{Policies, Policy};
 use crate::graph::transcript::storage::{Queue, Queued, Totals, TranscriptKey, TranscriptRow, TurnInfo};
 use crate::graph::transcript::{Message, Session, Turn};
 use crate::state::tables::{Row, TenantKey};
@@ -119,8 +119,13 @@ impl TenantRows<'_> {
 
     /// The installed policies of the tenant and the cluster.
     pub fn policies(&self) -> Policies {
+        self.policies_with(self.policy())
+    }
+
+    /// The same for a caller that has read the tenant's policy already.
+    pub(crate) fn policies_with(&self, tenant: Policy) -> Policies {
         Policies {
-            tenant: self.policy(),
+            tenant,
             cluster: cluster_policy(self.tables),
         }
     }

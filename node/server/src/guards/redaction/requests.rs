@@ -130,6 +130,7 @@ impl Redactable for wire::StoreMemoryRequest {
             lists_nearest: _,
             copy_of: _,
             copied_version: _,
+            moves: _,
         } = self;
         redact_attributes(pass, namespace, attributes.as_mut())?;
         pass.text(namespace, "label", label)?;

@@ -59,7 +59,7 @@ pub(super) async fn apply(call: &Call, request: Apply) -> Result<CurationReply, 
         reply.already_curated = true;
         return Ok(reply);
     }
-    let reader = call.for_deletion_check(&scope.project);
+    let reader = call.for_deletion_check(&scope.project).await?;
     let shard = call.shard;
     call.warm(&scope.project_key()).await?;
     let (mut command, skipped) = reader

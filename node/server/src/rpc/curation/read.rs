@@ -89,7 +89,7 @@ pub(super) async fn next_turns(call: &Call, request: Read) -> Result<CurationRep
     let (mut reply, earlier, turns) = call
         .read(move |_, rows| select(rows, &place, request.from, notes))
         .await?;
-    let reader = call.for_deletion_check(&scope.project);
+    let reader = call.for_deletion_check(&scope.project).await?;
     let listed = turns.clone();
     (reply.earlier, reply.turns) = reader
         .read(move |_, rows| {

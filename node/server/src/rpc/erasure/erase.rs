@@ -78,32 +78,22 @@ pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<Erase
     let mut cursor = Cursor::parse(&request.cursor).ok_or_else(bad_cursor)?;
     let (mut reply, mut has_removed) = (EraseReply::default(), false);
     loop {
-        let (scanning, permissions) = (Arc::clone(&selection), caller.permissions.clone());
-        // Who erases their own conversation is told of nobody else's personal memory.
-        let author = request.own.then(|| {
-            caller
-                .viewer
-                .person
-                .as_ref()
-                .map(ToString::to_string)
-                .unwrap_or_default()
-        });
+        let (scanning, reader) = (Arc::clone(&selection), caller.clone());
         let (found, next) = call
             .read(move |_, rows| {
                 let (mut found, next) = scan(&scanning, rows, cursor, keyed, deadline)?;
-                if permissions.is_some() || author.is_some() {
+                // Who erases their own conversation is told only of what they can read.
+                let view = if request.own {
+                    Some(reader.unprivileged_view(rows))
+                } else {
+                    reader.permissions
+                };
+                if let Some(view) = view {
                     let project_of = |id: &MemoryId| {
                         let memory = rows.memory(*id).or_else(|| rows.in_trash(|trash| trash.memory(*id)));
                         memory.map(|one| one.scope.project)
                     };
-                    let may_read = |name: String| {
-                        permissions
-                            .as_ref()
-                            .is_none_or(|own| own.allows_project(Right::Read, &name))
-                            && author
-                                .as_ref()
-                                .is_none_or(|own| person_of(&name).is_none_or(|owner| owner == own))
-                    };
+                    let may_read = |name: String| view.allows_project(Right::Read, &name);
                     found.review.retain(|id| project_of(id).is_some_and(may_read));
                     found.removed.retain(|id| project_of(id).is_some_and(may_read));
                 }

@@ -7,7 +7,7 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::ErasedId;
 use waggle_domain::base::scope::{name_key, namespace_of};
 use waggle_domain::governance::approval::Review;
-use waggle_domain::governance::permissions::Right;
+use waggle_domain::governance::permissions::{Permissions, Right};
 use waggle_domain::graph::record::Record;
 use waggle_domain::graph::removal::{Removal, RemovalKey, RemovedKind};
 use waggle_domain::query::trash;
@@ -73,7 +73,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TrashRequest) -> Resul
         Call::new(engine, request.context.clone())?.without_request(),
         request.action(),
     );
-    // An administrator's clear takes personal projects too, so its undo must. It shows none of their text.
+    // An administrator's clear takes personal and restricted projects too, so its undo must. It shows none of their text.
     if request.is_administrator && action != Action::List && request.id.is_none() && call.viewer.end_user.is_none() {
         call = call.privileged();
     }
@@ -194,9 +194,10 @@ fn choose(call: &Call, rows: TenantRows<'_>, request: &TrashRequest) -> Result<(
         days: u32::try_from(days).unwrap_or_default(),
         ..TrashReply::default()
     };
+    let view = call.view(rows);
     if let Some(id) = &request.id {
         let id = waggle_proto::wire::memory_id("id", id)?;
-        let found = visible(call, rows, request, id.into());
+        let found = visible(call, view.as_ref(), rows, request, id.into());
         return Ok((
             vec![found.ok_or_else(|| {
                 CallError::rejected(
@@ -221,7 +222,7 @@ fn choose(call: &Call, rows: TenantRows<'_>, request: &TrashRequest) -> Result<(
     );
     let (mut chosen, mut bytes) = (Vec::new(), 0);
     for (read, (position, id)) in page.into_iter().enumerate() {
-        let found = visible(call, rows, request, id).filter(|one| !is_list || one.kind().is_some());
+        let found = visible(call, view.as_ref(), rows, request, id).filter(|one| !is_list || one.kind().is_some());
         bytes += found.iter().flat_map(|one| &one.texts).map(String::len).sum::<usize>();
         chosen.extend(found);
         if chosen.len() >= limit || bytes >= TEXTS_BYTES_MAX || read + 1 == SCANNED_MAX {
@@ -233,10 +234,16 @@ fn choose(call: &Call, rows: TenantRows<'_>, request: &TrashRequest) -> Result<(
 }
 
 /// Within their permissions, people see what they wrote or deleted, and administrators see everything.
-fn visible(call: &Call, rows: TenantRows<'_>, request: &TrashRequest, id: ErasedId) -> Option<Chosen> {
-    let (entry, removal, view) = (rows.trash_entry(id)?, rows.removal(id)?, call.view());
+fn visible(
+    call: &Call,
+    view: Option<&Permissions>,
+    rows: TenantRows<'_>,
+    request: &TrashRequest,
+    id: ErasedId,
+) -> Option<Chosen> {
+    let (entry, removal) = (rows.trash_entry(id)?, rows.removal(id)?);
     let allows = |right, project: &str| {
-        view.as_ref().is_none_or(|view| {
+        view.is_none_or(|view| {
             view.allows_project(right, project)
                 && (request.action() == Action::List || view.allows_project(Right::Write, project))
         })

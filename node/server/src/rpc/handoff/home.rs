@@ -6,14 +6,17 @@ use waggle_domain::graph::episode::is_conversation;
 
 use crate::call::Call;
 use crate::error::CallError;
+use crate::guards::access::WriteAccess;
 
 /// The project in which the caller has stored this conversation, if that is another than the scope names.
 pub(in crate::rpc) async fn elsewhere(call: &Call, scope: &Scope) -> Result<Option<String>, CallError> {
     if !is_conversation(scope) || call.viewer.end_user.is_some() {
         return Ok(None);
     }
+    let named = scope.project_key();
     let (caller, scope) = (call.clone(), scope.clone());
-    // A home that the caller may no longer write to must refuse the rest, and not send it somewhere else.
+    // A home that the caller may no longer write to must refuse the rest, and not send it somewhere else. So it is sought
+    // without regard to rules and members.
     let unfiltered = call.unfiltered();
     let found = unfiltered.read(move |engine, rows| {
         let session_in = |key: &str| {
@@ -33,5 +36,8 @@ pub(in crate::rpc) async fn elsewhere(call: &Call, scope: &Scope) -> Result<Opti
         keys.sort_by_key(|key| person_of(key).is_none());
         Ok(keys.iter().find_map(|key| session_in(key)))
     });
-    found.await
+    let Some(home) = found.await? else { return Ok(None) };
+    // What is said in a restricted project must not follow its conversation to other readers.
+    let access = WriteAccess::of(call).await?;
+    Ok(Some(home).filter(|home| person_of(&named).is_some() || !access.would_expose(&named, home)))
 }

@@ -5,10 +5,12 @@ use std::collections::BTreeSet;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{Principal, TenantId};
 use waggle_domain::base::owner::PersonId;
+use waggle_domain::base::scope::name_key;
 use waggle_domain::cluster::meta::{ApiKey, ShardId};
 use waggle_domain::cluster::people::{ChangePeople, KeyOwner, PeopleChange, Person, PersonKind};
 use waggle_domain::cluster::sign_in::SignInRecord;
 use waggle_domain::federation::site_of;
+use waggle_domain::governance::members::{Member, Projects};
 use waggle_domain::governance::policy::Policies;
 use waggle_domain::governance::repositories::Repositories;
 use waggle_domain::query::people::People;
@@ -34,9 +36,7 @@ pub(super) async fn handle(calls: &MetaCalls, request: PeopleRequest) -> Result<
             .ok()
             .filter(|change| change.tenant == tenant);
         let change = change.ok_or_else(|| CallError::invalid("change", "is malformed"))?;
-        calls
-            .propose(request.principal.clone(), Command::ChangePeople(Box::new(change)))
-            .await?;
+        Box::pin(apply(calls, &request.principal, change)).await?;
     } else if (request.authors.is_empty() && !request.sharing) || engine.shard(ShardId::META)?.status().is_led {
         // Without a leader nobody can be removed, so a replica may say who is who.
         calls.linearize().await?;
@@ -51,13 +51,50 @@ pub(super) async fn handle(calls: &MetaCalls, request: PeopleRequest) -> Result<
             let of_peers =
                 Vec::from_iter(asked.filter_map(|author| Some((author.clone(), at_peer(tables, &tenant, author)?))));
             let mut reply = PeopleReply {
-                sharing: request.sharing.then(|| sharing(tables, &tenant)),
+                sharing: request.sharing.then(|| sharing(tables, &tenant, request.with_members)),
                 ..read(People::new(tables, &tenant), request)
             };
             reply.owners.extend(of_peers);
             reply
         })
         .await
+}
+
+/// A removal ends a person's memberships, so that a readmission lets them into no project silently.
+async fn apply(calls: &MetaCalls, by: &str, mut command: ChangePeople) -> Result<(), CallError> {
+    let tenant = command.tenant.clone();
+    if let PeopleChange::Edit(id, edit) = &mut command.change
+        && edit.readmit
+    {
+        calls.linearize().await?;
+        let (asked, known) = (id.clone(), tenant.clone());
+        let found = calls.read(move |tables| People::new(tables, &known).person(&asked));
+        if let Some(mut person) = found.await?.filter(|person| person.removed_at.is_some()) {
+            // The removal may have been interrupted, and it leaves the person's groups as they were.
+            let projects = calls.site.end_memberships(by, &tenant, id).await?;
+            let count = person.groups.len();
+            person
+                .groups
+                .retain(|group| !projects.has_member(&Member::Group(name_key(group))));
+            if edit.groups.is_none() && person.groups.len() < count {
+                edit.groups = Some(person.groups);
+            }
+        }
+    }
+    let removed = match &command.change {
+        PeopleChange::Remove(id) => Some(id.clone()),
+        _ => None,
+    };
+    calls
+        .propose(by.to_owned(), Command::ChangePeople(Box::new(command)))
+        .await?;
+    // The person is refused already, so the removal must succeed also while the tenant's shard is down.
+    if let Some(id) = removed
+        && let Err(error) = calls.site.end_memberships(by, &tenant, &id).await
+    {
+        tracing::warn!(?error, %tenant, "a removed person is still listed among the members of projects");
+    }
+    Ok(())
 }
 
 fn read(people: People<'_>, request: PeopleRequest) -> PeopleReply {
@@ -80,7 +117,7 @@ fn read(people: People<'_>, request: PeopleRequest) -> PeopleReply {
     }
 }
 
-fn sharing(tables: &dyn ReadTables, tenant: &TenantId) -> wire::Sharing {
+fn sharing(tables: &dyn ReadTables, tenant: &TenantId, with_members: bool) -> wire::Sharing {
     let policies = Policies {
         tenant: typed::tenant_policy(tables, tenant),
         cluster: typed::cluster_policy(tables),
@@ -97,7 +134,17 @@ fn sharing(tables: &dyn ReadTables, tenant: &TenantId) -> wire::Sharing {
             &format!("{tenant} {person}"),
         )))
     };
+    let mut projects = Vec::new();
+    for (_, entry) in Projects::of(&policies.tenant).entries() {
+        let mut entry = wire::ProjectEntry::from(entry);
+        // Gateways cache this, and no decision may rest on a copy of the members.
+        if !with_members {
+            entry.members.clear();
+        }
+        projects.push(entry);
+    }
     wire::Sharing {
+        projects,
         common_names: repeated.collect::<BTreeSet<_>>().into_iter().collect(),
         has_readmitted: !tables.scan(&absence(""), &absence("~"), 1).is_empty(),
         has_list: list.shared.is_some(),

@@ -68,9 +68,8 @@ async fn prepare(
     let (mut facts, state, original) = found.await?;
 
     let is_personal = person_of(&scope.project_key()).is_some();
-    let may_write = call
-        .view()
-        .is_none_or(|view| view.allows_project(Right::Write, &original.scope.project));
+    let view = call.current_view().await?;
+    let may_write = view.is_none_or(|view| view.allows_project(Right::Write, &original.scope.project));
     if !is_personal && !may_write {
         let why = "only somebody who may write to a line's project can apply it to every repository";
         return Err(CallError::rejected("authorization_failed", why));

@@ -79,7 +79,7 @@ pub(super) async fn id_for(
     let fresh = memory.id;
     let project_key = scope.project_key();
     let statement = memory.statement.clone();
-    let reader = call.for_deletion_check(&scope.project);
+    let reader = call.for_deletion_check(&scope.project).await?;
     let unused = reader.read(move |_, rows| {
         Ok(unused_id(rows, stable, fresh).filter(|_| !is_deleted(rows, &project_key, &statement)))
     });

@@ -20,6 +20,7 @@ use waggle_recall::pipeline::is_statement;
 use super::Meaning;
 use crate::call::Call;
 use crate::error::CallError;
+use crate::guards::access::WriteAccess;
 use crate::guards::approvals::refuse_if_held;
 use crate::plan;
 use crate::rpc::lines::{retired_twin, similarity};
@@ -50,6 +51,8 @@ pub(super) async fn checked(
         ids.push(wire::memory_id("supersedes", bytes)?);
     }
     call.linearize().await?;
+    let access = WriteAccess::of(call).await?;
+    access.require_membership(&scope.project)?;
     let turns = Vec::from_iter(ids.iter().map(|id| TurnId::from_bytes(id.bytes())));
     let names_turn = call.read_few(move |_, rows| Ok(turns.iter().any(|id| rows.turn_row(*id).is_some())));
     if names_turn.await? {
@@ -67,9 +70,9 @@ pub(super) async fn checked(
                 turn.filter(|turn| turn.scope.project_key() == project_key)
             };
             let memory = match (rows.resolved(id).filter(is_here), turn()) {
-                (None, None) => return Err(elsewhere(rows, id)),
+                (None, None) => return Err(elsewhere(rows, &access, id)),
                 (None, Some(turn)) => match stated_in(rows, &turn, &meaning) {
-                    Some(rule) if !is_here(&rule) => return Err(elsewhere(rows, rule.id)),
+                    Some(rule) if !is_here(&rule) => return Err(elsewhere(rows, &access, rule.id)),
                     rule => rule,
                 },
                 (memory, _) => memory,
@@ -83,10 +86,13 @@ pub(super) async fn checked(
 }
 
 /// Names the project to pass, if the caller can read the item.
-fn elsewhere(rows: TenantRows<'_>, id: MemoryId) -> CallError {
+fn elsewhere(rows: TenantRows<'_>, access: &WriteAccess, id: MemoryId) -> CallError {
     let of_turn = || rows.turn_row(TurnId::from_bytes(id.bytes())).map(|turn| turn.scope);
     let advice = match rows.resolved(id).map(|memory| memory.scope).or_else(of_turn) {
         Some(scope) => {
+            if let Err(refusal) = access.require_membership(&scope.project) {
+                return refusal;
+            }
             let project = if scope.project.is_empty() { ALL } else { &scope.project };
             format!("to replace it, repeat this call with the project {project:?}, or retire it with update_node")
         }

@@ -11,7 +11,6 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use waggle_domain::base::id::{MemoryId, TenantId, TurnId};
 use waggle_domain::cluster::meta::ShardId;
-use waggle_domain::governance::permissions::Permissions;
 use waggle_domain::graph::record::Record;
 use waggle_domain::query::export::{Export, ExportKinds, ExportScope};
 use waggle_domain::state::moving::Access;
@@ -55,8 +54,8 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ExportRequest) -> Resu
     let (engine, runtime) = (Arc::clone(engine), Handle::current());
     let job = Job {
         shard: call.shard,
-        permissions: call.view(),
-        tenant: call.tenant,
+        tenant: call.tenant.clone(),
+        call,
         scope: ExportScope {
             project: scope.project,
             agent_id: scope.agent_id,
@@ -86,7 +85,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ExportRequest) -> Resu
 struct Job {
     shard: ShardId,
     tenant: TenantId,
-    permissions: Option<Permissions>,
+    call: Call,
     scope: ExportScope,
     kinds: ExportKinds,
     selection: Option<Selection>,
@@ -153,7 +152,8 @@ impl Job {
         };
         let mut bytes = 0;
         let all = TenantRows::new(&view, &self.tenant);
-        let restricted = self.permissions.as_ref().map(|rules| Restricted::new(all, rules));
+        let permissions = self.call.view(all);
+        let restricted = permissions.as_ref().map(|rules| Restricted::new(all, rules));
         let rows = restricted.as_ref().map_or(all, |restricted| restricted.rows());
         let mut records = Export::new(rows, self.scope, self.kinds);
         if let Some(selection) = &self.selection {

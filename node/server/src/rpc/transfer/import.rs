@@ -18,6 +18,7 @@ use waggle_domain::state::import::{ConflictReason, ImportRecords, Imported, Reco
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::typed;
 use waggle_formats::foreign::has_private;
+use waggle_proto::log::encode_record;
 use waggle_proto::wire::{self, ImportCount, ImportHead, ImportPart, ImportReply, RenamedMemory};
 
 use crate::call::{Call, Written};
@@ -64,6 +65,19 @@ pub(super) async fn handle(
     ))
 }
 
+/// Imports records that this node has read from the same tenant.
+pub(in crate::rpc) async fn import_records(call: Call, records: Vec<Record>) -> Result<ImportReply, CallError> {
+    let head = ImportHead {
+        keep_authors: true,
+        // Every erasure by text has searched them.
+        accept_unsearched: true,
+        ..ImportHead::default()
+    };
+    let mut import = Import::new(call, head)?;
+    import.take(records.iter().map(encode_record).collect()).await?;
+    import.finish().await
+}
+
 async fn next(parts: &mut Streaming<ImportPart>) -> Result<Option<ImportPart>, CallError> {
     parts.message().await.map_err(|status| {
         CallError::rejected(
@@ -102,6 +116,10 @@ impl Import {
         if call.permissions.is_some() {
             return Err(crate::guards::permissions::needs_unrestricted());
         }
+        Self::new(call, head)
+    }
+
+    fn new(call: Call, head: ImportHead) -> Result<Self, CallError> {
         let reader = Reader::new(&head, &call.principal, &call.viewer)?;
         Ok(Self {
             batch: Batch::default(),

@@ -49,7 +49,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ListRequest) -> Result
         ));
     }
     let scope = wire::scope_of(request.scope.clone())?;
-    let (project_key, scoped) = (scope.project_key(), Scoped::of(&scope));
+    let project_key = scope.project_key();
     let after = match request.after.as_slice() {
         [] => None,
         bytes => Some(
@@ -60,6 +60,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ListRequest) -> Result
     let filter = request.filter.clone().unwrap_or_default();
     let tags = filters::as_tags(&filter.tags, &filter.metadata, &filter.conditions)?;
     call.linearize().await?;
+    let scoped = Scoped::resolve(&call, &scope).await?;
     let shard = call.shard;
     let is_by_time = what == What::Memories && request.order() != Order::Id;
     let reach = match project_key.as_str() {
@@ -87,7 +88,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ListRequest) -> Result
             filter: TagFilter::new(&tags),
             tags,
             rows,
-            scoped: &scoped.with_other_names(rows),
+            scoped: &scoped,
             request: &request,
             now,
         };

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::Restricted;
 use crate::base::scope::name_key;
 use crate::base::time::Millis;
+use crate::governance::permissions::Right;
 use crate::graph::transcript::{Counters, Project, TenantState};
 
 impl Restricted<'_> {
@@ -42,15 +43,29 @@ impl Restricted<'_> {
 
     fn visible_counters(&self, whole: &Counters) -> Counters {
         if self.permissions.has_rules() || self.permissions.end_user().is_some() {
-            return combine(
-                Counters::default(),
-                &self.rows().projects(usize::MAX),
-                u64::saturating_add,
-            );
+            return Counters::of_all(&self.rows().projects(usize::MAX));
         }
         let mut hidden = self.all.personal_projects(usize::MAX);
         hidden.retain(|project| !self.reads(&project.name));
+        hidden.extend(self.restricted_projects().values().cloned());
         combine(whole.clone(), &hidden, u64::saturating_sub)
+    }
+
+    fn restricted_projects(&self) -> &BTreeMap<String, Project> {
+        self.restricted.get_or_init(|| {
+            let mut projects = BTreeMap::new();
+            for root in self.permissions.standings().iter().flat_map(|all| all.hidden()) {
+                projects.extend(self.all.projects_under(root, usize::MAX));
+            }
+            projects.retain(|key, _| self.permissions.as_member(Right::Read, key).is_err());
+            projects
+        })
+    }
+
+    /// Projects whose names are no paths share the totals of `default`, from which nothing can be subtracted.
+    pub(super) fn counts_restricted_turns(&self, namespace: &str) -> bool {
+        let mut hidden = self.restricted_projects().values();
+        hidden.any(|project| project.counters.turns > 0 && project.namespace == namespace)
     }
 
     pub(super) fn agents_of_sessions(&self) -> BTreeMap<String, Millis> {
@@ -62,6 +77,14 @@ impl Restricted<'_> {
             }
         }
         agents
+    }
+}
+
+impl Counters {
+    /// The sum over some projects.
+    #[doc(hidden)]
+    pub fn of_all(projects: &[Project]) -> Self {
+        combine(Self::default(), projects, u64::saturating_add)
     }
 }
 

@@ -1,0 +1,139 @@
+//! Shows projects and their members.
+
+use anyhow::Result;
+use serde::Deserialize;
+
+use crate::client::percent;
+use crate::commands::person::Common;
+use crate::failure::{self, Failure};
+use crate::output::{decode, row, table};
+
+pub(in crate::commands) const PATH: &str = "/api/admin/projects";
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(in crate::commands) struct Project {
+    pub(super) name: String,
+    pub(super) access: String,
+    members: Vec<Member>,
+    pub(super) members_of: String,
+    pub(super) suspended: bool,
+    listed: bool,
+    description: String,
+    other_names: Vec<String>,
+    right: String,
+}
+
+#[derive(Deserialize)]
+struct Member {
+    name: String,
+    kind: String,
+    #[serde(default)]
+    people: Vec<Named>,
+}
+
+#[derive(Deserialize)]
+pub(super) struct Named {
+    name: String,
+}
+
+pub(super) fn names(people: &[Named]) -> String {
+    Vec::from_iter(people.iter().map(|person| person.name.as_str())).join(", ")
+}
+
+/// Whether the gateway or the cluster is too old to list projects.
+pub(in crate::commands) fn is_unsupported(error: &anyhow::Error) -> bool {
+    let failure = Failure::from_error(error);
+    failure.exit == failure::NOT_FOUND || failure.is_about("format_version")
+}
+
+impl Project {
+    fn readers(&self) -> &'static str {
+        match (self.access.as_str(), self.suspended) {
+            ("restricted", true) => "nobody (suspended)",
+            ("restricted", false) => "only members",
+            ("read_only", true) => "everybody reads (suspended)",
+            ("read_only", false) => "everybody reads, members write",
+            ("open", _) => "everybody",
+            _ => "",
+        }
+    }
+
+    /// Who reads it, with the people in each group.
+    pub(super) fn to_text(&self) -> String {
+        let name = &self.name;
+        let mut text = match self.access.as_str() {
+            "restricted" => format!("Only its members read and write {name:?}."),
+            "read_only" => format!("Everybody reads {name:?}, and only its members write there."),
+            _ if !self.listed => {
+                return format!("{name:?} is not listed and has no members. What people write there is personal.\n");
+            }
+            _ => return format!("Everybody reads and writes {name:?}.\n"),
+        };
+        if !self.members_of.is_empty() {
+            text += &format!(" They are those of {:?}.", self.members_of);
+        }
+        if self.suspended {
+            text += " It is suspended, so these do not count yet.";
+        }
+        if self.members.is_empty() {
+            return text + " It has no members.\n";
+        }
+        let mut rows = Vec::new();
+        for member in &self.members {
+            let (kind, people) = match member.kind.as_str() {
+                "provider_group" => ("group", "as the identity provider says".to_owned()),
+                "group" if member.people.is_empty() => ("group", "nobody".to_owned()),
+                kind => (kind, names(&member.people)),
+            };
+            rows.push(vec![member.name.clone(), kind.to_owned(), people]);
+        }
+        format!("{text}\n{}", table(&["MEMBER", "KIND", "PEOPLE"], &rows))
+    }
+}
+
+fn elsewhere(has_list: bool) -> &'static str {
+    if has_list {
+        "Conversations anywhere else are personal.\n"
+    } else {
+        "There is no list, so every other project is shared with everybody.\n"
+    }
+}
+
+pub(in crate::commands) fn to_table(projects: &[Project], has_list: bool) -> String {
+    let mut rows = Vec::new();
+    for project in projects {
+        let members = Vec::from_iter(project.members.iter().map(|member| member.name.as_str()));
+        let unlisted = if project.listed { "" } else { " (not listed)" };
+        rows.push(vec![
+            format!("{}{unlisted}", project.name),
+            project.readers().to_owned(),
+            members.join(", "),
+            project.other_names.join(", "),
+            project.description.clone(),
+        ]);
+    }
+    table(&["PROJECT", "ACCESS", "MEMBERS", "OTHER NAMES", "DESCRIPTION"], &rows) + elsewhere(has_list)
+}
+
+pub(super) fn show_for(common: &Common, person: &str) -> Result<()> {
+    let (client, tenant) = common.connect()?;
+    let response = client.get(&format!("{PATH}?tenant_id={tenant}&person={}", percent(person)))?;
+    let mut rows = Vec::new();
+    for project in decode::<Vec<Project>>(&response["projects"])? {
+        let right = match (project.right.as_str(), project.access.as_str()) {
+            ("write", _) => "read and write",
+            ("provider", "restricted") => "read and write, if they are in its provider's group",
+            ("provider", _) => "read, and write if they are in its provider's group",
+            _ => "read",
+        };
+        rows.push(row![project.name, right, project.readers()]);
+    }
+    common.output.show(&response, || {
+        let rest = elsewhere(response["has_list"] == true);
+        format!(
+            "{}{rest}A key's own rules can narrow this.\n",
+            table(&["PROJECT", "THEY CAN", "ACCESS"], &rows)
+        )
+    })
+}

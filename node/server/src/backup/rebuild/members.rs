@@ -1,0 +1,88 @@
+//! Keeps a restore from reopening a project, and from letting a former member back in.
+
+use std::collections::BTreeSet;
+
+use waggle_domain::apply::restore;
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::governance::members::Projects;
+use waggle_domain::state::tables::typed::{self, TenantRows};
+use waggle_domain::state::tables::{Key, Row, ShardKey, Tables as _, TenantKey};
+
+use super::{Rebuild, RebuildError};
+
+impl Rebuild {
+    /// Takes note of the policies among the erasure records of a later backup.
+    pub(super) fn note_projects(&mut self, rows: &[(Key, Row)]) {
+        for (key, row) in rows {
+            if let (Key::Shard(ShardKey::Policy(tenant)), Row::Policy(policy)) = (key, row)
+                && Projects::are_in(policy)
+            {
+                let known = self.later_projects.entry(tenant.clone()).or_default();
+                known.insert(policy.version, Projects::of(policy));
+            }
+        }
+    }
+
+    /// Adds the restrictions of later backups, and suspends all members unless they are the last known ones. Returns the tenant
+    /// and name of each suspended project. It may be repeated.
+    #[doc(hidden)]
+    pub fn settle_members(&mut self) -> Result<Vec<(TenantId, String)>, RebuildError> {
+        let stored = self.database.read(ShardId::META, typed::policies)?;
+        let mut tenants = BTreeSet::from_iter(self.later_projects.keys().cloned());
+        for (tenant, policy) in stored.iter().chain(&self.installed) {
+            tenants.extend(Projects::are_in(policy).then(|| tenant.clone()));
+        }
+        let mut suspended = Vec::new();
+        for tenant in tenants {
+            let info = self
+                .database
+                .read(ShardId::META, |tables| typed::tenant_info(tables, &tenant))?;
+            if info.is_none() {
+                continue;
+            }
+            // The shards of a backup are read at different moments, so either copy may be the newer one.
+            let shard = self.shard_of(&tenant);
+            let installed = self
+                .database
+                .read(shard, |tables| TenantRows::new(tables, &tenant).policy())?;
+            let mut policy = match stored.get(&tenant) {
+                Some(own) if own.version >= installed.version => own.clone(),
+                _ => installed,
+            };
+            let mut projects = Projects::of(&policy);
+            for later in self
+                .later_projects
+                .get(&tenant)
+                .into_iter()
+                .flat_map(|all| all.values())
+            {
+                projects.narrow_to(later);
+            }
+            if !self.keeps_access {
+                projects.suspend();
+            }
+            for (_, entry) in projects.entries().filter(|(_, entry)| entry.is_suspended) {
+                suspended.push((tenant.clone(), entry.name.clone()));
+            }
+            projects.store(&mut policy);
+            policy.version += 1;
+            let mut meta = self.database.transaction(ShardId::META);
+            meta.put(
+                Key::Shard(ShardKey::Policy(tenant.clone())),
+                Row::Policy(policy.clone()),
+            );
+            // An earlier release would ignore the members. Each shard takes up the format as it does after an upgrade.
+            if self.placement.format < FormatVersion::EIGHTH {
+                self.placement.format = FormatVersion::EIGHTH;
+                meta.put(Key::Shard(ShardKey::Placement), Row::Placement(self.placement.clone()));
+            }
+            meta.commit(&self.applied_state)?;
+            let mut data = self.database.transaction(shard);
+            restore::load(&mut data, Key::Tenant(tenant, TenantKey::Policy), Row::Policy(policy));
+            data.commit(&self.applied_state)?;
+        }
+        Ok(suspended)
+    }
+}
