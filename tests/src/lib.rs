@@ -6,6 +6,7 @@
 pub mod balancer;
 pub mod busy;
 pub mod cluster;
+pub mod company;
 pub mod disk;
 pub mod machine;
 pub mod mcp;

@@ -18,6 +18,7 @@ use waggle_tests::site::{Site, eventually};
 use waggle_tests::workspace;
 
 use crate::follower_reads::{PATIENCE, counted};
+use waggle_tests::company::Company;
 
 const FACTS: [&str; 3] = [
     "My puppy barks at the postman",
@@ -142,6 +143,21 @@ async fn recall_falls_back_and_writes_go_on_while_qdrant_is_down() -> Result<()>
     let found = recall(&site, "tired cat", Some("qdrant_unavailable")).await?;
     assert_eq!(found[0], "The kitten sleeps all day");
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Qdrant: scripts/test-qdrant.sh"]
+async fn its_candidates_show_no_restricted_project() -> Result<()> {
+    let url = std::env::var("QDRANT_URL").context("QDRANT_URL")?;
+    let folder = tempfile::tempdir()?;
+    let dev = Dev::start_with(&folder.path().join("data"), &["--qdrant-url", &url])?;
+    let company = Company::start(&dev).await?;
+    set_enabled(&dev, folder.path(), true).await?;
+    let site = Site::of(&dev.ready)?;
+    site.store("p", FACTS[0]).await?;
+    assert_eq!(recall(&site, QUESTION, None).await?, [FACTS[0]]);
+    company.assert_restricted(&[&company.colleague]).await?;
+    dev.stop()
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -12,6 +12,8 @@ use waggle_tests::cluster::Cluster;
 use waggle_tests::server::Dev;
 use waggle_tests::site::{Site, eventually};
 
+use waggle_tests::company::{Caller, Company, RESTRICTED};
+
 #[tokio::test(flavor = "multi_thread")]
 async fn no_call_fails_and_replicas_stay_equal() -> Result<()> {
     let released = PathBuf::from(std::env::var_os("WAGGLE_OLD_BIN").context("run `make test-upgrade`")?);
@@ -77,6 +79,43 @@ async fn no_call_fails_and_replicas_stay_equal() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_released_gateway_shows_a_restricted_project_to_nobody() -> Result<()> {
+    let released = PathBuf::from(std::env::var_os("WAGGLE_OLD_BIN").context("run `make test-upgrade`")?);
+    let folder = tempfile::tempdir()?;
+    let data = folder.path().join("data");
+    let dev = Dev::start_binary(
+        &released,
+        &data,
+        &["--nodes", "3", "--gateways", "2", "--shards", "1"],
+        &[],
+    )?;
+    let mut cluster = Cluster::of(dev, &data, &[])?;
+    for node in 1..=3 {
+        cluster.stop_node(node)?;
+        cluster.start_node(node)?;
+        cluster.whole().await?;
+    }
+    cluster.stop_gateway(1)?;
+    cluster.start_gateway(1)?;
+    cluster.gateway_is_ready(1).await?;
+    eventually(async || cluster.post("/api/admin/cluster/finalize-upgrade", &json!({})).await).await?;
+
+    let company = Company::start(&cluster.dev).await?;
+    let mut behind_old = company.hana.clone();
+    cluster.gateways[1]
+        .trim_end_matches("/mcp")
+        .clone_into(&mut behind_old.urls[0]);
+    assert!(behind_old.finds("salary", "has a bonus").await?);
+    // Hooks keep a conversation after this status.
+    assert_eq!(
+        behind_old.say("hr", "a-session-behind-it", "Raise the band").await?.0,
+        503
+    );
+    company.assert_restricted(&[&behind_old]).await?;
+    cluster.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_released_site_and_this_one_exchange_data_before_and_after_finalizing() -> Result<()> {
     let released = PathBuf::from(std::env::var_os("WAGGLE_OLD_BIN").context("run `make test-upgrade`")?);
     let folder = tempfile::tempdir()?;
@@ -116,6 +155,22 @@ async fn a_released_site_and_this_one_exchange_data_before_and_after_finalizing(
         assert_eq!(verified["equal"], true, "{stage}");
         cluster.post("/api/admin/cluster/finalize-upgrade", &json!({})).await?;
     }
+
+    // The released site knows no exclusion for a name with a space, and would reject a request that has one.
+    let hana = Caller::operator(&cluster.dev)?
+        .issue("Hana", json!({"scopes": ["graph:read", "graph:write", "admin:write"]}))
+        .await?;
+    for project in RESTRICTED {
+        hana.set_members(json!({"name": project, "members": ["Hana"]})).await?;
+        hana.store(project, "The salary band is secret").await?;
+        a.store(project, "The old site has a pay scale").await?;
+    }
+    for (from, to, line) in [(&a, &b, "The old site goes on"), (&b, &a, "The new site goes on")] {
+        from.store("p", line).await?;
+        to.holds(line, true).await?;
+    }
+    assert!(!a.export().await?.contains("salary") && !hana.finds("pay scale", "old site has").await?);
+    assert_eq!(b.feed("a").await?["quarantined"], 0);
     old.stop().and(cluster.stop())
 }
 

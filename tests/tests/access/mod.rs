@@ -1,8 +1,9 @@
-//! Getting in: HTTPS, access tokens, namespace permissions, key rotation, and what an export's signature proves.
+//! Getting in: HTTPS, access tokens, members of projects, namespace permissions, key rotation, and what an export's signature proves.
 
 mod exports;
 mod gateway;
 mod https;
+mod members;
 mod namespaces;
 mod oidc;
 mod provider;

@@ -229,7 +229,8 @@ async fn a_restricted_key_hands_on_no_more_than_it_has() -> Result<()> {
         (json!(["write=shared"]), 403),
         (json!(["transcripts=team/a"]), 403),
         (json!(["read=*"]), 403),
-        (json!(["read=a b"]), 400),
+        (json!(["read=a b"]), 403),
+        (json!(["read=a*b"]), 400),
         (json!([]), 400),
         (json!(""), 400),
     ] {

@@ -39,7 +39,7 @@ for site in paris tokyo; do
         kill -0 $! || { cat "$site.log"; exit 1; }
         sleep 0.2
     done
-    operate "$site" waggle repository add sales --tenant-id team
+    operate "$site" waggle project add sales --tenant-id team
 done
 hire paris Ana
 hire tokyo Kei
