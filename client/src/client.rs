@@ -46,6 +46,8 @@ pub struct Client {
     http: reqwest::Client,
     base: String,
     credential: Credential,
+    /// Sent with every request.
+    headers: Vec<(&'static str, String)>,
 }
 
 impl Client {
@@ -55,7 +57,17 @@ impl Client {
             http: http(base)?,
             base: base.to_owned(),
             credential: Credential::read(key_file)?,
+            headers: Vec::new(),
         })
+    }
+
+    /// The same client with a header for each of these names.
+    pub(crate) fn naming_projects<'a>(&self, header: &'static str, names: impl IntoIterator<Item = &'a str>) -> Self {
+        let mut client = self.clone();
+        client
+            .headers
+            .extend(names.into_iter().map(|name| (header, percent(name))));
+        client
     }
 
     pub fn get(&self, path: &str) -> Result<Value> {
@@ -210,7 +222,10 @@ impl Client {
         format!("{}{path}", self.base)
     }
 
-    async fn authorized(&self, request: reqwest::RequestBuilder) -> Result<(Head, reqwest::Response)> {
+    async fn authorized(&self, mut request: reqwest::RequestBuilder) -> Result<(Head, reqwest::Response)> {
+        for (name, value) in &self.headers {
+            request = request.header(*name, value);
+        }
         let (http, request) = request.build_split();
         let request = request.map_err(|error| self.unreachable(&error))?;
         let address = request.url().to_string();

@@ -11,6 +11,8 @@ mod lines;
 mod message;
 mod repository;
 
+pub(crate) use repository::recorded_in;
+
 use std::collections::BTreeMap;
 
 use anyhow::Result;

@@ -9,7 +9,7 @@ const STORING_TOOLS: [&str; 3] = ["store_node", "observe_conversation", "decompo
 
 /// The name that hooks record this directory's conversations under. A work tree without a remote has its folder's name, which the
 /// tenant may have listed.
-pub(super) fn recorded_in() -> Option<String> {
+pub(crate) fn recorded_in() -> Option<String> {
     let project = Project::of(&std::env::current_dir().ok()?).ok()??;
     let given = std::env::var("WAGGLE_PROJECT")
         .ok()

@@ -69,6 +69,7 @@ impl ClientArgs {
             http: http_trusting(base, ca_file)?,
             base: base.to_owned(),
             credential: Credential::Key(token.to_owned()),
+            headers: Vec::new(),
         })
     }
 
@@ -219,6 +220,7 @@ impl ClientArgs {
             http,
             base: without_mcp(&base).to_owned(),
             credential,
+            headers: Vec::new(),
         })
     }
 

@@ -273,6 +273,9 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
             scope[spool::IS_WORK_TREE] = json!(true);
         }
     }
+    if !conversation.entered.is_empty() {
+        scope[spool::ENTERED] = json!(conversation.entered);
+    }
     // The logs of these clients can restore a count that was lost.
     let shares_ids = !session.is_empty()
         && (conversation.is_seen_from_start || matches!(hooks.client, "claude-code" | "codex" | copilot::CLIENT));
@@ -376,9 +379,6 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
         match conversation.unlocked(|| call_gateway(args, spool.clone(), event, wanted))? {
             Some(Ok(Recalled { name, pages, matches })) => {
                 readers = pages.first().map(|page| page.readers.clone()).unwrap_or_default();
-                if let Some(page) = pages.first() {
-                    conversation.restricted_projects.clone_from(&page.restricted_projects);
-                }
                 match (conversation.readers.as_str(), readers.as_str()) {
                     (_, "" | "nobody") => {}
                     _ if !is_resumed || session.is_empty() => conversation.readers.clone_from(&readers),

@@ -6,6 +6,8 @@ mod recheck;
 
 use std::io::IsTerminal as _;
 
+use std::io::IsTerminal;
+
 use anyhow::Result;
 use serde_json::{Map, Value, json};
 use waggle_config::limits::{TOKEN_BUDGET_DEFAULT, TOKEN_BUDGET_MAX};
@@ -181,7 +183,11 @@ pub fn run(verb: Verb) -> Result<()> {
                 (args.limit as usize * TOKEN_BUDGET_DEFAULT / 10).clamp(TOKEN_BUDGET_DEFAULT, TOKEN_BUDGET_MAX);
             arguments.insert("token_budget".into(), json!(budget));
             args.scope.put_into(&mut arguments);
-            let data = args.client.public()?.recall(&Value::Object(arguments))?;
+            // An agent may run this, and hooks would record what it makes of the result.
+            let recorded_in = crate::bridge::recorded_in().filter(|_| !std::io::stdout().is_terminal());
+            let client = args.client.public()?;
+            let client = client.naming_projects("waggle-repository", recorded_in.as_deref());
+            let data = client.recall(&Value::Object(arguments))?;
             let recall = decode(&data)?;
             args.output.show(&data, || found(&recall))
         }

@@ -1,6 +1,6 @@
 //! `waggle person`: the people and services of a tenant.
 
-use crate::client::{Client, ClientArgs};
+use crate::client::{Client, ClientArgs, variable_text};
 use crate::failure::{self, Failure};
 use crate::output::{OutputArgs, decode, row, table};
 use anyhow::Result;
@@ -90,10 +90,13 @@ pub struct Common {
 impl Common {
     /// The client, and the tenant that was named.
     pub(super) fn connect(&self) -> Result<(Client, &str)> {
-        Ok((
-            self.client.admin()?,
-            self.tenant_id.as_ref().map_or("", TenantId::as_str),
-        ))
+        let has_only_public_url = variable_text("WAGGLE_URL").is_some() && variable_text("WAGGLE_ADMIN_URL").is_none();
+        let client = match self.client.admin() {
+            // A tenant's administrator may be served on the public listener.
+            Err(error) if has_only_public_url => self.client.public().map_err(|_| error),
+            client => client,
+        };
+        Ok((client?, self.tenant_id.as_ref().map_or("", TenantId::as_str)))
     }
 }
 

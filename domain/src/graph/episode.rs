@@ -22,6 +22,9 @@ pub const CODING_CLIENTS: [&str; 11] = [
     "qwen",
     "specstory",
 ];
+/// The other projects that a coding conversation names as entered.
+#[doc(hidden)]
+pub const ENTERED_PROJECTS_MAX: usize = 32;
 
 /// A shorter session ID, such as `main`, may name other conversations in other projects.
 const UNIQUE_ID_BYTES_MIN: usize = 16;

@@ -12,6 +12,7 @@ use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::people::PersonKind;
 use waggle_domain::governance::members::Member;
+use waggle_domain::graph::episode::ENTERED_PROJECTS_MAX;
 use waggle_proto::wire::{self, PersonInfo};
 
 use super::Caller;
@@ -20,7 +21,9 @@ use crate::fault::Fault;
 /// Confines a request to one end user. Its value is that user's project, percent-encoded.
 const USER_HEADER: &str = "waggle-user";
 /// Names the repository in which hooks may record the answers. Its value is percent-encoded.
-const REPOSITORY_HEADER: &str = "waggle-repository";
+const REPOSITORY_HEADER: &str = "Waggle-Repository";
+/// Each names another project that the conversation of a hand-off has been in.
+const ENTERED_HEADER: &str = "Waggle-Entered";
 /// A person who has left a group is a member through it for no longer than this.
 const GROUPS_AGE_MAX: Duration = Duration::from_secs(5);
 const EXPIRY_NOTICE: i64 = 7 * Millis::DAY;
@@ -38,6 +41,8 @@ pub(crate) struct Identity {
     pub(crate) is_visitor: bool,
     /// The repository in which the caller's bridge runs.
     pub(crate) repository: Option<String>,
+    /// The other projects that the conversation of a hand-off has been in.
+    pub(crate) entered: Vec<String>,
     /// The projects in which the result will be recorded or filed. It then has nothing of any other restricted project.
     pub(crate) destinations: Vec<String>,
     pub(crate) key_expires_at: Option<i64>,
@@ -63,7 +68,8 @@ impl Identity {
     /// Completes a cached identity for one request, which began at `now` on the monotonic clock.
     pub(super) fn begin_request(&mut self, headers: &HeaderMap, now: Duration) -> Result<(), Fault> {
         self.end_user = end_user(headers)?;
-        self.repository = repository(headers)?;
+        self.repository = projects_in(headers, REPOSITORY_HEADER, 1)?.pop();
+        self.entered = projects_in(headers, ENTERED_HEADER, ENTERED_PROJECTS_MAX)?;
         self.are_groups_unconfirmed = self
             .confirmed_at
             .is_none_or(|at| now.saturating_sub(at) > GROUPS_AGE_MAX);
@@ -89,20 +95,24 @@ impl Identity {
     }
 }
 
-fn repository(headers: &HeaderMap) -> Result<Option<String>, Fault> {
-    let mut values = headers.get_all(REPOSITORY_HEADER).iter();
-    let Some(value) = values.next() else {
-        return Ok(None);
-    };
-    let name = percent_encoding::percent_decode(value.as_bytes())
-        .decode_utf8()
-        .unwrap_or_default();
-    if values.next().is_none() && name.len() <= SCOPE_PART_BYTES_MAX && !name.trim().is_empty() {
-        return Ok(Some(name.into_owned()));
+fn projects_in(headers: &HeaderMap, header: &str, count_max: usize) -> Result<Vec<String>, Fault> {
+    let mut names = Vec::new();
+    // A proxy may join the lines of a header with commas.
+    let values = headers.get_all(header).iter();
+    for value in values.flat_map(|value| value.as_bytes().split(|byte| *byte == b',')) {
+        let name = percent_encoding::percent_decode(value.trim_ascii())
+            .decode_utf8()
+            .unwrap_or_default();
+        if names.len() == count_max || name.len() > SCOPE_PART_BYTES_MAX || name.trim().is_empty() {
+            let what = format!(
+                "the header {header} takes percent-encoded names of projects: at most {count_max}, of at most \
+                 {SCOPE_PART_BYTES_MAX} bytes each"
+            );
+            return Err(Fault::validation(header, what));
+        }
+        names.push(name.into_owned());
     }
-    let what =
-        format!("the header Waggle-Repository must be one project's name of at most {SCOPE_PART_BYTES_MAX} bytes");
-    Err(Fault::validation("Waggle-Repository", what))
+    Ok(names)
 }
 
 fn end_user(headers: &HeaderMap) -> Result<Option<String>, Fault> {

@@ -47,6 +47,12 @@ pub(super) async fn resolve<'a>(
     } else if !is_for_team && !is_malformed && stays_inside(app, &caller, entry, endpoint, &placed).await? {
         placed.project = Some(THIS_SITE.to_owned());
     }
+    if entry.project_use == ProjectUse::Stores
+        && let Some(project) = &mut placed.project
+        && let Some(entered) = restricted_entered(app, &caller, project).await?
+    {
+        *project = entered;
+    }
     if let Some(project) = placed.project {
         refuse_if_recorded(app, &caller, &project).await?;
         // An import copies records from other projects, and must notice that their IDs are taken.
@@ -107,6 +113,31 @@ async fn recorded_in(app: &App, caller: &Caller) -> Result<Option<String>, Fault
     let project = sharing.repositories.resolve(repository);
     let is_shared = caller.person().is_none() || name_key(project) == ALL || sharing.repositories.admits(project);
     Ok(is_shared.then(|| project.to_owned()))
+}
+
+/// The restricted project that a conversation has entered, if more people read its own. The rest is recorded there.
+async fn restricted_entered(app: &App, caller: &Caller, own: &str) -> Result<Option<String>, Fault> {
+    if caller.identity.entered.is_empty() || person_of(&name_key(own)).is_some() {
+        return Ok(None);
+    }
+    let sharing = app.sharing.of(app, &caller.tenant).await?;
+    let list = &sharing.repositories;
+    let mut narrowest = own;
+    for entered in &caller.identity.entered {
+        let [present, other] = [narrowest, entered].map(|name| sharing.projects.restricting(list, name));
+        if other.is_subset(&present) || sharing.projects.have_same_readers(list, narrowest, entered) {
+            continue;
+        }
+        if !present.is_subset(&other) {
+            let what = format!(
+                "this conversation has been in {narrowest:?} and {entered:?}, which have different members, so neither gets \
+                 the rest of it; start another"
+            );
+            return Err(Fault::new("not_a_member", what).with_field("project"));
+        }
+        narrowest = list.resolve(entered);
+    }
+    Ok((narrowest != own).then(|| narrowest.to_owned()))
 }
 
 /// The node hides such a project anyway. This says why, in place of an empty result.

@@ -3,7 +3,6 @@
 use waggle_domain::governance::members::{Access, Member};
 use waggle_domain::governance::repositories::THIS_SITE;
 
-use super::operation::ProjectUse;
 use super::people;
 use super::prelude::*;
 use crate::response::Answer;
@@ -31,11 +30,13 @@ pub(super) async fn with_names(cx: &Context<'_>, mut fault: Fault) -> Fault {
 
 /// Corrects the sentence on who reads a write, where the project's name alone does not tell.
 pub(super) async fn name_readers(cx: &Context<'_>, answer: &mut Answer) {
-    if cx.entry.project_use != ProjectUse::Stores || answer.head.get("audience").is_none_or(|word| word != "repository")
-    {
+    if answer.head.get("audience").is_none_or(|word| word != "repository") {
         return;
     }
-    let project = &cx.scope.project;
+    // An edit names no project, but its result does.
+    let stored = answer.head.get("project").and_then(|name| name.as_str());
+    let project = stored.unwrap_or(&cx.scope.project).to_owned();
+    let project = project.as_str();
     if project == THIS_SITE {
         let readers = "It names no project, so it is for the team at this site, and for no end user";
         answer.head.insert("audience".to_owned(), "team".into());
@@ -48,20 +49,13 @@ pub(super) async fn name_readers(cx: &Context<'_>, answer: &mut Answer) {
     }
 }
 
-/// Their names are no secret to colleagues.
-pub(super) async fn restricted_projects(cx: &Context<'_>) -> Vec<String> {
-    match cx.app.sharing.of(cx.app, &cx.caller.tenant).await {
-        Ok(sharing) if cx.caller.identity.end_user.is_none() => sharing.restricted(),
-        _ => Vec::new(),
-    }
-}
-
 /// For an export, which has a restricted project only if it names that one.
 pub(super) async fn export_warning(cx: &Context<'_>, project: &str) -> Option<String> {
     if !project.trim().is_empty() || cx.caller.viewer().is_privileged {
         return None;
     }
-    let count = Some(restricted_projects(cx).await.len()).filter(|count| *count > 0)?;
+    let sharing = cx.app.sharing.of(cx.app, &cx.caller.tenant).await.ok()?;
+    let count = Some(sharing.restricted().len()).filter(|count| *count > 0)?;
     Some(format!(
         "restricted_left_out: a file has no members, so this one leaves out the restricted projects ({count}); a member can \
          export each by its name"

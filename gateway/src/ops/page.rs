@@ -72,8 +72,6 @@ output! {
         lines_omitted?: u32,
         /// Who can read what the caller now says in this project: `you`, `team`, or `nobody` if it would be refused.
         readers?: &'static str,
-        /// A conversation that enters one of these must not go on being recorded here.
-        restricted_projects?: Vec<String>,
         /// An episode's activity may carry the handles of these lines.
         records_recalled?: bool,
         warnings?: Vec<String>,
@@ -349,7 +347,6 @@ impl Operation for GetPage {
             lines_omitted: found.lines_omitted,
             sections: SECTIONS.to_vec(),
             readers: readers(cx, &self.project.0).await,
-            restricted_projects: super::members::restricted_projects(cx).await,
             others: others.iter().filter(|_| self.include_others).filter_map(line).collect(),
             retired: found.retired.iter().filter_map(line).collect(),
             warnings: found

@@ -37,7 +37,7 @@ pub(super) const CALLS: &[(&str, &str, &str, Effect)] = &[
     ("POST /api/tools/get_topics", "", r#"{"project": "$PROJECT"}"#, Shows),
     ("POST /api/tools/graph_diff", "", r#"{"project": "$PROJECT"}"#, Shows),
     ("POST /api/tools/import_graph_backup", "", r#"{"project": "$PROJECT", "content": $FILE}"#, Changes),
-    ("POST /api/tools/import_markdown_vault", "", r#"{"content": "---\nproject: $PROJECT\n---\nBands rise."}"#, Changes),
+    ("POST /api/tools/import_markdown_vault", "", r#"{"content": "{\"pay.md\": \"---\\nproject: $PROJECT\\n---\\nBands rise.\"}"}"#, Changes),
     ("POST /api/tools/list_conflicts", "", r#"{"project": "$PROJECT"}"#, Shows),
     ("POST /api/tools/list_context_scopes", "", r#"{"project": "$PROJECT"}"#, Shows),
     ("POST /api/tools/memory_capabilities", "", "{}", Reads),

@@ -111,7 +111,7 @@ async fn nothing_crosses_without_a_rule_at_both_sites() -> Result<()> {
         b.holds(text, false).await?;
     }
 
-    assert_fails(a.run("share b te*m").await, "not a namespace pattern");
+    assert_fails(a.run("share b te*m").await, "a pattern such as");
     assert_fails(a.run("share c *").await, "no peer 'c'");
     assert_fails(a.run("unshare b team/x").await, "no rule");
     assert_fails(a.run("accept wgsite1_abc").await, "not the complete output");

@@ -11,7 +11,7 @@ use waggle_config::identity::{self, Access};
 use waggle_config::runtime::clock::{Clock as _, System};
 use waggle_domain::base::handle::Handle;
 use waggle_domain::base::kind::Role;
-use waggle_domain::base::scope::name_key;
+use waggle_domain::graph::episode::ENTERED_PROJECTS_MAX;
 use waggle_domain::state::handoff::content_of;
 use waggle_formats::foreign::PrivateWords;
 
@@ -32,10 +32,10 @@ pub(super) struct Conversation {
     pub(super) has_begun: bool,
     /// No message of it has escaped the hooks' count.
     pub(super) is_seen_from_start: bool,
-    /// That of its first event, wherever the agent has gone since, unless that is restricted. `None` after an opt-out.
+    /// That of its first event, wherever the agent has gone since. `None` after an opt-out.
     pub(super) project: Option<Project>,
-    /// The tenant's restricted projects, as its last page named them.
-    pub(super) restricted_projects: Vec<String>,
+    /// The other projects that it has been in. The gateway knows whether one of them is restricted.
+    pub(super) entered: Vec<String>,
     /// Nothing was ever recorded under the project's former name.
     pub(super) lacks_former_project: bool,
     pub(super) has_prompt: bool,
@@ -75,30 +75,17 @@ enum Timeout {
 }
 
 impl Conversation {
-    /// Keeps what an agent reads in a restricted project from being recorded for other readers. Returns whether that changes
-    /// the conversation's project.
+    /// Notes that the agent is in another project than its own. Returns whether that is new.
     pub(super) fn enter(&mut self, here: &Project) -> bool {
-        // A folder without a remote is personal, unless its name is listed.
-        let is_shared = |own: &&Project| !own.is_personal || self.readers == "team";
-        let Some(own) = self.project.as_ref().filter(is_shared) else {
-            return false;
-        };
-        let entered = self.restricted_under(here);
-        let left = self.restricted_under(own);
-        if entered.is_none() || entered == left || self.readers == "you" {
+        let is_elsewhere = self.project.as_ref().is_some_and(|own| own.name != here.name);
+        if !is_elsewhere || self.entered.contains(&here.name) {
             return false;
         }
-        // The model knows of both, so neither of two restricted projects may get the rest.
-        self.project = left.is_none().then(|| here.clone());
+        if self.entered.len() == ENTERED_PROJECTS_MAX {
+            self.entered.remove(0);
+        }
+        self.entered.push(here.name.clone());
         true
-    }
-
-    /// The nearest restricted name at or above a project's.
-    fn restricted_under(&self, project: &Project) -> Option<String> {
-        let path = format!("{}/", name_key(&project.name));
-        let keys = self.restricted_projects.iter().map(|name| name_key(name));
-        keys.filter(|key| path.starts_with(&format!("{key}/")))
-            .max_by_key(String::len)
     }
 
     /// Holds the lock until it is dropped. A missing or corrupt file starts afresh.
@@ -245,34 +232,6 @@ mod tests {
     use super::*;
 
     const PROMPT: &str = "Write to <private>Quillfeather</private> with password=Zq81mNo4tt7x";
-
-    #[test]
-    fn a_conversation_that_enters_a_restricted_project_is_recorded_for_no_other_readers() {
-        let project = |name: &str| Project {
-            name: name.to_owned(),
-            former_name: None,
-            is_personal: false,
-            is_work_tree: true,
-        };
-        for (began, readers, entered, expected) in [
-            ("acme/api", "team", "acme/web", Some("acme/api")),
-            ("acme/api", "team", "HR/payroll", Some("HR/payroll")),
-            ("acme/api", "team", "hr-blog", Some("acme/api")),
-            ("mine", "you", "hr", Some("mine")),
-            ("hr/payroll", "team", "hr/offers", Some("hr/payroll")),
-            ("hr", "team", "acme/api", Some("hr")),
-            ("hr", "team", "legal", None),
-        ] {
-            let mut conversation = Conversation {
-                project: Some(project(began)),
-                readers: readers.to_owned(),
-                restricted_projects: vec!["hr".to_owned(), "Legal".to_owned()],
-                ..Conversation::default()
-            };
-            conversation.enter(&project(entered));
-            assert_eq!(conversation.project, expected.map(project), "{began} {entered}");
-        }
-    }
 
     #[test]
     fn private_words_survive_a_stale_save_and_a_torn_log() {

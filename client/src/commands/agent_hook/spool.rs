@@ -28,6 +28,8 @@ pub(super) const FALLBACK_PROJECT: &str = "fallback_project";
 pub(super) const FOLDER: &str = "folder_project";
 /// Beside [`FOLDER`], if the folder is a repository's.
 pub(super) const IS_WORK_TREE: &str = "is_work_tree";
+/// The other projects that the conversation has been in. They are sent as a header, which an earlier gateway ignores.
+pub(super) const ENTERED: &str = "entered_projects";
 /// A proxy may refuse a larger request by closing its connection.
 const SURELY_ACCEPTED_BYTES: usize = 64 * 1024;
 /// How much of a held conversation is sent for one approval.
@@ -251,7 +253,6 @@ impl Spool {
     /// gateway has their messages, and so outlast an approval that expires.
     fn with_later_messages(&self, first: &Path, mut whole: Map<String, Value>) -> Option<Map<String, Value>> {
         let (conversation, mut bytes) = (conversation_of(&whole), 0);
-        let messages = whole.get_mut("messages")?.as_array_mut()?;
         for text in self
             .pending()
             .iter()
@@ -261,7 +262,9 @@ impl Spool {
             let mut later: Map<String, Value> = serde_json::from_slice(&text).unwrap_or_default();
             if conversation_of(&later) == conversation && bytes < HELD_BYTES_MAX {
                 bytes += text.len();
+                let messages = whole.get_mut("messages")?.as_array_mut()?;
                 messages.append(later.get_mut("messages")?.as_array_mut()?);
+                whole.extend(later.shift_remove_entry(ENTERED));
             }
         }
         (bytes > 0).then_some(whole)
@@ -332,7 +335,10 @@ fn send(client: &Client, mut handoff: Map<String, Value>) -> Result<Sent> {
             client.personal_project_or(&folder, is_work_tree)?.into(),
         );
     }
-    send_in_parts(client, Value::Object(handoff), fallback.as_ref())
+    let entered = handoff.shift_remove(ENTERED).unwrap_or_default();
+    let entered = entered.as_array().into_iter().flatten().filter_map(Value::as_str);
+    let client = client.naming_projects("waggle-entered", entered);
+    send_in_parts(&client, Value::Object(handoff), fallback.as_ref())
 }
 
 /// Halves what is too large for a proxy, down to single messages.

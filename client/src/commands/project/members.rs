@@ -44,7 +44,9 @@ impl Changed {
             let sites = self.sites.join(", ");
             text += &match self.opened {
                 Some(_) => format!("It now crosses to {sites}.\n"),
-                None => format!("It no longer crosses to {sites}. The copies there stay, so restrict it there too.\n"),
+                None => {
+                    format!("It does not cross to {sites}. Any earlier copies there stay, so restrict it there too.\n")
+                }
             };
         }
         for warning in &self.warnings {
@@ -67,7 +69,7 @@ fn send(client: &Client, path: &str, mut body: Value, mut is_confirmed: bool) ->
         if let Some(History { memories, turns }) = planned.opened {
             let name = &planned.project.name;
             print_error(&format!(
-                "Everybody could then read the whole history of {name:?}: {memories} memories and {turns} turns of conversations."
+                "Everybody could then read the whole history of {name:?} (memories: {memories}, turns of conversations: {turns})."
             ));
             if !planned.sites.is_empty() {
                 print_error(&format!("It would also cross to {}.", planned.sites.join(", ")));

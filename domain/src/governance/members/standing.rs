@@ -6,7 +6,6 @@ use super::{Access, Entry, Member, Projects, nearest};
 use crate::base::scope::name_key;
 use crate::governance::permissions::Right;
 use crate::governance::repositories::Repositories;
-use crate::state::tables::typed::TenantRows;
 
 /// What a gateway says about its caller. The default, which stands for a gateway that says nothing, is a member of nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -62,20 +61,6 @@ pub struct Standings {
     /// For each name of a renamed project, the keys of all its names.
     names: BTreeMap<String, Vec<String>>,
     is_insider: Result<bool, Denial>,
-}
-
-impl TenantRows<'_> {
-    /// `None` in a tenant without members.
-    #[doc(hidden)]
-    pub fn standings(&self, membership: &Membership) -> Option<Standings> {
-        let policy = self.policy();
-        if !Projects::are_in(&policy) {
-            return None;
-        }
-        let projects = Projects::of(&policy);
-        let list = Repositories::of(&self.policies_with(policy));
-        Some(Standings::new(projects, list, membership))
-    }
 }
 
 impl Membership {

@@ -25,6 +25,7 @@ use crate::state::retries::first_outcome;
 mod evidence;
 mod fingerprints;
 mod history;
+mod members;
 mod read_ahead;
 mod restricted;
 

@@ -38,14 +38,12 @@ fn recover(folder: &Path, dev: Dev) -> Result<(Dev, Value)> {
     Ok((Dev::start(&folder.join("data"))?, report))
 }
 
-impl Company {
-    fn follow(&mut self, dev: &Dev) -> Result<()> {
-        self.operator = Caller::operator(dev)?;
-        for caller in [&mut self.hana, &mut self.colleague, &mut self.administrator] {
-            *caller = caller.at(dev);
-        }
-        Ok(())
+fn follow(company: &mut Company, dev: &Dev) -> Result<()> {
+    company.operator = Caller::operator(dev)?;
+    for caller in [&mut company.hana, &mut company.colleague, &mut company.administrator] {
+        *caller = caller.at(dev);
     }
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -62,7 +60,7 @@ async fn with_divided_indexes_and_personal_memory() -> Result<()> {
     })?;
     drop(stopped);
     let dev = Dev::start(&data)?;
-    company.follow(&dev)?;
+    follow(&mut company, &dev)?;
     for query in ["salary band", "what happened today"] {
         eventually(async || {
             company
@@ -111,7 +109,7 @@ async fn after_a_restore_nobody_is_let_in_until_the_members_are_confirmed() -> R
     offline(folder.path(), "backup create --data data --to backups --erasures-only")?;
 
     let (dev, report) = recover(folder.path(), dev)?;
-    company.follow(&dev)?;
+    follow(&mut company, &dev)?;
     let names = report["suspended_projects"].as_array().into_iter().flatten();
     let names = Vec::from_iter(names.map(|project| text(project, "/name")));
     assert_eq!(names, ["handbook", "hr", "legal", "People Ops"]);

@@ -57,6 +57,64 @@ async fn an_agent_in_a_shared_repository_gets_no_other_restricted_project() -> R
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn hooks_record_a_conversation_in_the_restricted_checkout_that_it_has_entered() -> Result<()> {
+    let (folder, dev) = server()?;
+    let [_, hana, ben] = listed(&dev).await?;
+    let turn = async |repository: &str, prompt: &str| {
+        let checkout = folder.path().join(repository);
+        std::fs::create_dir_all(checkout.join(".git"))?;
+        let config = format!("[remote \"origin\"]\n\turl = https://git.example/acme/{repository}.git\n");
+        std::fs::write(checkout.join(".git/config"), config)?;
+        for event in ["UserPromptSubmit", "Stop"] {
+            let payload = json!({
+                "hook_event_name": event, "session_id": "a-session-that-moves-around", "cwd": checkout,
+                "prompt": prompt, "last_assistant_message": format!("Done: {prompt}"),
+            });
+            let input = folder.path().join("payload");
+            std::fs::write(&input, payload.to_string())?;
+            let mut hook = tokio::process::Command::new(waggle_tests::workspace::binary()?);
+            hook.args(["agent-hook", "claude-code", "--episodes", "--timeout-seconds", "14"]);
+            hook.env_clear().env("HOME", folder.path().join("home"));
+            hook.env("WAGGLE_URL", &hana.urls[0]).env("WAGGLE_KEY", &hana.key);
+            anyhow::ensure!(hook.stdin(std::fs::File::open(input)?).output().await?.status.success());
+        }
+        anyhow::Ok(())
+    };
+    turn("api", "Add a health endpoint").await?;
+    turn("web", "Make the banner blue").await?;
+    // The hooks cannot know of this.
+    for (name, members) in [
+        ("git.example/acme/hr", ["Hana"].as_slice()),
+        ("git.example/acme/legal", &["Hana", "Ben"]),
+    ] {
+        hana.set_members(json!({"name": name, "members": members})).await?;
+    }
+    turn("hr", "Fix the dismissal letter").await?;
+    turn("api", "Summarise the dismissal").await?;
+    // As an import of its log would send it.
+    hana.say(
+        "git.example/acme/api",
+        "a-session-that-moves-around",
+        "The dismissal is in May",
+    )
+    .await?;
+    turn("legal", "Draft the settlement").await?;
+
+    let listed = async |reader: &Caller| anyhow::Ok(reader.get("/api/graph/transcripts").await?.to_string());
+    let open = listed(&ben).await?;
+    assert!(open.contains("banner") && !open.contains("dismissal"), "{open}");
+    let all = listed(&hana).await?;
+    assert!(
+        ["letter", "Summarise", "in May"]
+            .iter()
+            .all(|words| all.contains(words)),
+        "{all}"
+    );
+    assert!(!all.contains("settlement"), "{all}");
+    dev.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_conversation_never_continues_where_more_people_read() -> Result<()> {
     let (_folder, dev) = server()?;
     let [operator, hana, ben] = listed(&dev).await?;
@@ -175,7 +233,7 @@ async fn a_file_has_a_restricted_project_only_by_name() -> Result<()> {
     // A second import finds what the first has stored.
     let route = "POST /api/graph/import?format=vault&project=security";
     for created in [1, 0] {
-        let report = hana.call(route, json!("Keys rotate in May.")).await?;
+        let report = hana.call(route, json!({"keys.md": "Keys rotate in May."})).await?;
         assert_eq!(report["nodes_created"], created);
     }
     dev.stop()

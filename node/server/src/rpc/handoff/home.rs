@@ -18,13 +18,15 @@ pub(in crate::rpc) async fn elsewhere(call: &Call, scope: &Scope) -> Result<Opti
     // A home that the caller may no longer write to must refuse the rest, and not send it somewhere else. So it is sought
     // without regard to rules and members.
     let unfiltered = call.unfiltered();
+    let access = WriteAccess::of(call).await?;
     let found = unfiltered.read(move |engine, rows| {
         let session_in = |key: &str| {
             let session = rows.session(key, &scope.session_id)?;
             let (_, first) = rows.turns_of_session(key, &scope.session_id, 1).pop()?;
             (caller.viewer.reads(key) && caller.is_own(&rows.turn_row(first)?.author)).then_some(session.project)
         };
-        if session_in(&scope.project_key()).is_some() {
+        let is_here = session_in(&named).is_some();
+        if is_here && !access.has_members() {
             return Ok(None);
         }
         let failed = |fault| CallError::unreadable("look for a conversation", &fault);
@@ -33,11 +35,13 @@ pub(in crate::rpc) async fn elsewhere(call: &Call, scope: &Scope) -> Result<Opti
             None => rows.project_keys("", usize::MAX),
         };
         keys.retain(|key| !is_end_user(key) && caller.viewer.reads(key));
-        keys.sort_by_key(|key| person_of(key).is_none());
-        Ok(keys.iter().find_map(|key| session_in(key)))
+        // A conversation that has entered a restricted project stays there, also when its log is imported.
+        let is_narrower = |key: &String| person_of(key).is_none() && access.would_expose(key, &named);
+        keys.retain(|key| !is_here || is_narrower(key));
+        keys.sort_by_key(|key| (person_of(key).is_none(), !is_narrower(key)));
+        let home = keys.iter().find_map(|key| session_in(key));
+        // What is said in a restricted project must not follow its conversation to other readers.
+        Ok(home.filter(|home| person_of(&named).is_some() || !access.would_expose(&named, home)))
     });
-    let Some(home) = found.await? else { return Ok(None) };
-    // What is said in a restricted project must not follow its conversation to other readers.
-    let access = WriteAccess::of(call).await?;
-    Ok(Some(home).filter(|home| person_of(&named).is_some() || !access.would_expose(&named, home)))
+    found.await
 }
