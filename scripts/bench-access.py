@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures what permissions and the audit log cost, and how one tenant's overload affects another.
+"""Measures what permissions, members and the audit log cost, and how one tenant's overload affects another.
 
 Starts `waggle dev` on loopback with temporary data. Needs only Python 3.11 or later.
 """
@@ -14,6 +14,7 @@ import json
 import math
 import multiprocessing
 import random
+import statistics
 import subprocess
 import sys
 import time
@@ -41,6 +42,11 @@ NOISY_KEYS = 128
 CONNECTIONS = 768
 QUIET_CALLS_PER_SECOND = 100
 TIMEOUT_SECONDS = 40
+# The restricted projects, those of them that the reader is in, and the memories of each.
+DEPARTMENTS = 20
+OWN_DEPARTMENTS = 5
+DEPARTMENT_MEMORIES = 30
+PAIRS = 200
 
 Report = dict[str, dict[str, float | None]]
 
@@ -87,9 +93,13 @@ def request(operation: str, key: str, number: int) -> bytes:
     if operation == "store":
         text = f"Ticket {number} concerns {' '.join(words)}"
         fields = {"label": text, "content": text, "node_type": "fact", "project": PROJECT}
+    return post(PATHS[operation], key, fields)
+
+
+def post(path: str, key: str, fields: dict[str, str]) -> bytes:
     body = json.dumps(fields)
     return (
-        f"POST {PATHS[operation]} HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: Bearer {key}\r\n"
+        f"POST {path} HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: Bearer {key}\r\n"
         f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n{body}"
     ).encode()
 
@@ -171,6 +181,45 @@ def costs(server: Server, baseline: Server | None, seconds: float) -> Report:
         for name in list(variants)[1:]:
             report[operation][f"cost_percent_against_{name}"] = 100 * (1 - rates["restricted"] / rates[name])
     return report
+
+
+async def fill_departments(connection: Connection, key: str) -> None:
+    for number in range(DEPARTMENTS * DEPARTMENT_MEMORIES):
+        text = f"We decided that ticket {number} concerns {' '.join(random.Random(number).sample(WORDS, 6))}"
+        fields = {"label": text, "content": text, "node_type": "decision", "project": f"unit-{number % DEPARTMENTS}"}
+        await connection.succeed(post(PATHS["store"], key, fields))
+
+
+async def time_ratio(connection: Connection, path: str, project: str, keys: dict[str, str]) -> dict[str, float | None]:
+    """Alternates single calls between the tenants, and compares their medians."""
+    times: dict[str, list[float]] = {name: [] for name in keys}
+    for number in range(PAIRS):
+        for name, key in keys.items():
+            # Each tenant embeds the query itself, because they share no vectors.
+            query = " ".join(random.Random(number).sample(WORDS, 3))
+            fields = {"project": project} | ({"query": query} if path == PATHS["recall"] else {})
+            sent = time.monotonic()
+            await connection.succeed(post(path, key, fields))
+            times[name].append(time.monotonic() - sent)
+    medians = {name: 1000 * statistics.median(all_times) for name, all_times in times.items()}
+    return {"open_ms": medians["open"], "member_ms": medians["members"], "percent": 100 * medians["members"] / medians["open"]}
+
+
+async def members(server: Server) -> Report:
+    """Two tenants with the same memories. In one, every project is restricted."""
+    keys = {name: server.tenant(name) for name in ("open", "members")}
+    with contextlib.closing(Connection(server.port)) as connection:
+        for name, key in keys.items():
+            print(f"members: filling the tenant {name}", file=sys.stderr)
+            await fill_departments(connection, key)
+        for number in range(DEPARTMENTS):
+            change = {"name": f"unit-{number}", "members": ["bench"] if number < OWN_DEPARTMENTS else [], "create": True}
+            server.admin("/api/admin/projects/members?tenant_id=members", change)
+        return {
+            "member_searches_everything": await time_ratio(connection, PATHS["recall"], "", keys),
+            "member_searches_a_project": await time_ratio(connection, PATHS["recall"], "unit-0", keys),
+            "member_gets_a_briefing": await time_ratio(connection, "/api/tools/prime_context", "unit-0", keys),
+        }
 
 
 @dataclass
@@ -276,18 +325,21 @@ def main() -> None:
     parser.add_argument("binary", help="the waggle binary to measure")
     parser.add_argument("--baseline", metavar="BINARY", help="a waggle binary without the audit log")
     parser.add_argument("--seconds", type=float, default=2.5, help="length of a round; a run takes about 35 times this")
-    parser.add_argument("--only", choices=["costs", "overload"], help="run one part")
+    parser.add_argument("--only", choices=["costs", "members", "overload"], help="run one part")
     parser.add_argument("--json", action="store_true", help="print JSON instead of a table")
     options = parser.parse_args()
     if not 0 < options.seconds <= 600:
         parser.error("--seconds must be above 0 and at most 600")
     report: Report = {}
-    if options.only != "overload":
+    if options.only in (None, "costs"):
         with contextlib.ExitStack() as stack:
             server = stack.enter_context(serve(options.binary))
             baseline = stack.enter_context(serve(options.baseline)) if options.baseline else None
             report |= costs(server, baseline, options.seconds)
-    if options.only != "costs":
+    if options.only in (None, "members"):
+        with serve(options.binary) as server:
+            report |= asyncio.run(members(server))
+    if options.only in (None, "overload"):
         with serve(options.binary) as server:
             report |= overload(server, options.seconds)
     if options.json:
