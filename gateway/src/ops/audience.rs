@@ -47,12 +47,6 @@ pub(super) async fn resolve<'a>(
     } else if !is_for_team && !is_malformed && stays_inside(app, &caller, entry, endpoint, &placed).await? {
         placed.project = Some(THIS_SITE.to_owned());
     }
-    if entry.project_use == ProjectUse::Stores
-        && let Some(project) = &mut placed.project
-        && let Some(entered) = restricted_entered(app, &caller, project).await?
-    {
-        *project = entered;
-    }
     if let Some(project) = placed.project {
         refuse_if_recorded(app, &caller, &project).await?;
         // An import copies records from other projects, and must notice that their IDs are taken.
@@ -116,7 +110,7 @@ async fn recorded_in(app: &App, caller: &Caller) -> Result<Option<String>, Fault
 }
 
 /// The restricted project that a conversation has entered, if more people read its own. The rest is recorded there.
-async fn restricted_entered(app: &App, caller: &Caller, own: &str) -> Result<Option<String>, Fault> {
+pub(super) async fn restricted_entered(app: &App, caller: &Caller, own: &str) -> Result<Option<String>, Fault> {
     if caller.identity.entered.is_empty() || person_of(&name_key(own)).is_some() {
         return Ok(None);
     }
@@ -125,12 +119,12 @@ async fn restricted_entered(app: &App, caller: &Caller, own: &str) -> Result<Opt
     let mut narrowest = own;
     for entered in &caller.identity.entered {
         let [present, other] = [narrowest, entered].map(|name| sharing.projects.restricting(list, name));
-        if other.is_subset(&present) || sharing.projects.have_same_readers(list, narrowest, entered) {
+        if other.is_subset(&present) {
             continue;
         }
         if !present.is_subset(&other) {
             let what = format!(
-                "this conversation has been in {narrowest:?} and {entered:?}, which have different members, so neither gets \
+                "this conversation has been in {narrowest:?} and {entered:?}, which each have their own members, so neither gets \
                  the rest of it; start another"
             );
             return Err(Fault::new("not_a_member", what).with_field("project"));

@@ -82,6 +82,9 @@ impl Operation for Handoff {
         } else {
             placed.project.unwrap_or_default()
         };
+        if let Some(entered) = super::audience::restricted_entered(cx.app, cx.caller, &scope.project).await? {
+            scope.project = entered;
+        }
         let given = messages.len();
         if let Some(person) = cx.caller.person() {
             let sharing = cx.app.sharing.of(cx.app, &cx.caller.tenant).await?;

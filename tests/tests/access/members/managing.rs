@@ -43,7 +43,7 @@ async fn a_project_opens_only_when_an_administrator_agrees_to_that() -> Result<(
     command.run("project members hr --remove Hana").await?;
     for words in ["project open hr", "project members hr --everybody-reads"] {
         let (code, _, asked) = command.attempt(words, "y\n").await?;
-        assert!(code == Some(2) && asked.contains("1 memories"), "{asked}");
+        assert!(code == Some(2) && asked.contains("memories: 1,"), "{asked}");
     }
     assert!(!reads_hr(&hana).await? && !reads_hr(&ben).await?);
 
