@@ -49,7 +49,7 @@ fn main() -> io::Result<()> {
         ] {
             builder = builder.message_attribute(format!(".waggle.wire.v1.{message}"), "#[derive(Eq, Hash)]");
         }
-        for message in ["Membership", "MembersChange", "ProjectEntry"] {
+        for message in ["Forgotten", "Membership", "MembersChange", "ProjectEntry"] {
             builder = builder.type_attribute(format!(".waggle.wire.v1.{message}"), "#[doc(hidden)]");
         }
         builder

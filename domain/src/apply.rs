@@ -15,6 +15,7 @@ mod duplicates;
 mod edits;
 mod erasure;
 mod federation;
+mod forget;
 mod format3_words;
 mod handoff;
 mod import;
@@ -208,6 +209,7 @@ fn execute(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry, effects: &mut E
         Command::CreateTenant(tenant) => meta::create_tenant(tables, tenant, now),
         Command::DeleteTenant(id) => tenant::delete(tables, id),
         Command::CreateKey(key) => people::create_key(tables, key, &KeyOwner::New(PersonKind::Unclaimed), now),
+        Command::Forget(c) => on(&c.tenant, &|tx| forget::apply(tx, c)),
         Command::Recovery(c) => on(&c.tenant, &|tx| removal::apply_step(tx, &c.step)),
         Command::ChangeSignIn(c) => sign_in::apply(tables, c, now),
         Command::ChangePeople(c) => people::apply(tables, c, now),

@@ -62,6 +62,8 @@ pub enum Action {
     NoteSearch(crate::base::time::Millis),
     /// Hides the passages of memories that the peer has deleted.
     Hide(Vec<crate::graph::removal::HiddenPassages>),
+    /// Hides the evidence of memories that the peer has deleted, and further spans. Needs format 8.
+    HideSpans(Vec<crate::base::id::MemoryId>, Vec<crate::graph::hidden::HiddenSpans>),
 }
 
 /// Records from a peer.

@@ -5,6 +5,8 @@ pub mod change;
 pub mod chronology;
 pub mod deleted_source;
 pub mod episode;
+#[doc(hidden)]
+pub mod hidden;
 pub mod link;
 pub mod memory;
 pub mod metadata;

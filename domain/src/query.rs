@@ -7,6 +7,7 @@ pub mod erased;
 pub mod erasure;
 pub mod export;
 pub mod federation;
+mod hidden;
 pub mod invariant;
 pub mod line;
 pub mod ownership;

@@ -5,6 +5,8 @@ pub mod clear;
 pub mod command;
 pub mod curation;
 pub mod federation_rows;
+#[doc(hidden)]
+pub mod forget;
 pub mod guards;
 pub mod handoff;
 pub mod import;

@@ -20,6 +20,7 @@ mod erase_derived;
 mod federation;
 mod fixture;
 mod follower_reads;
+mod forgetting;
 mod format_1;
 mod format_2;
 mod format_3;

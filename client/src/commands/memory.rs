@@ -6,8 +6,6 @@ mod recheck;
 
 use std::io::IsTerminal as _;
 
-use std::io::IsTerminal;
-
 use anyhow::Result;
 use serde_json::{Map, Value, json};
 use waggle_config::limits::{TOKEN_BUDGET_DEFAULT, TOKEN_BUDGET_MAX};

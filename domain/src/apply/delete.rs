@@ -81,12 +81,16 @@ pub(super) fn reopen_replaced(tx: &mut Transaction<'_>, memory: &Memory) {
 }
 
 /// Tells recall which turns have a passage to leave out. A name or a question asserts nothing.
-fn mark_sources(tx: &mut Transaction<'_>, memory: &Memory) {
+pub(super) fn mark_sources(tx: &mut Transaction<'_>, memory: &Memory) {
     if tx.format < FormatVersion::FOURTH || matches!(memory.kind, Kind::Entity | Kind::Question) {
         return;
     }
     let evidence = tx.rows().evidence(memory.id, Memory::EVIDENCE_KEPT_MAX as usize);
     for span in evidence.into_iter().filter_map(|(_, evidence)| evidence.turn) {
+        if tx.format >= FormatVersion::EIGHTH {
+            super::forget::hide_evidence(tx, memory.id, &span);
+            continue;
+        }
         let source = ErasedId::of_deleted_source(span.turn);
         mark(tx, source);
         removal::put(tx, RemovalKey::Dependent(source, memory.id.into()), RemovalRow::Index);
@@ -222,7 +226,7 @@ pub(super) fn hide(tx: &mut Transaction<'_>, passages: &HiddenPassages) {
 /// Takes [`hide`] back for a memory that rests on the turn again.
 pub(super) fn unhide(tx: &mut Transaction<'_>, memory: &Memory, turn: TurnId) {
     let source = ErasedId::of_deleted_source(turn);
-    if tx.format >= FormatVersion::FIFTH && tx.rows().is_erased(source) {
+    if tx.format >= FormatVersion::FIFTH && (tx.rows().is_erased(source) || tx.rows().hidden_spans(turn).is_some()) {
         let statement = ErasedId::of_statement(&memory.scope.project_key(), memory.statement.exact);
         tx.delete(TenantKey::Erased(statement));
         unmark_source(tx, statement, turn);

@@ -235,6 +235,19 @@ pub(super) fn delete_turn(tx: &mut Transaction<'_>, id: TurnId) {
     }
 }
 
+/// The same, but a curator's memories stay too. The caller has chosen those that go.
+pub(super) fn delete_turn_alone(tx: &mut Transaction<'_>, id: TurnId) {
+    let memories = tx.rows().turn_row(id).map(|turn| turn.memories);
+    for memory in memories.unwrap_or_default() {
+        take_evidence(tx, memory, |evidence| turn_of(evidence) == Some(id));
+    }
+    if let Some((mut turn, _)) = tx.rows().turn_without_body(id) {
+        turn.memories.clear();
+        remove_turn(tx, &turn);
+        remove_title(tx, &turn.scope.project_key(), &turn.scope.session_id);
+    }
+}
+
 /// Removes a turn for its age. The session keeps a title that does not quote it, as long as it has other turns.
 pub(super) fn expire_turn(tx: &mut Transaction<'_>, id: TurnId) {
     let rows = tx.rows();

@@ -69,6 +69,7 @@ pub(super) fn capturing(
     records.capture_revivals();
     records.capture(before);
     records.send_late_erasures();
+    records.send_hidden_spans();
     records.announce_search();
     let clock = records.finish();
     capture_consequences(tx, clock);
@@ -119,6 +120,7 @@ pub(super) fn apply(
         Action::NotePull(pull) => records.note_pull(site, pull),
         Action::NoteSearch(at) => records.note_search(site, *at),
         Action::Hide(passages) => records.hide(site, passages),
+        Action::HideSpans(deleted, hidden) => records.hide_spans(site, deleted, hidden),
         Action::Evict(keys) if records.tx.format >= FormatVersion::FIFTH => records.evict_unsupported(site, keys),
         Action::Evict(keys) => records.evict(site, keys),
         Action::Withhold(keys) => records.withhold(keys),

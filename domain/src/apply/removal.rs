@@ -36,7 +36,9 @@ pub(super) use reinstate::lift;
 pub(super) struct Removing {
     /// `None` while a recovery replays removals, whose records are already there.
     pub(super) cause: Option<RemovalCause>,
-    batch: Option<u64>,
+    pub(super) batch: Option<u64>,
+    /// The turns that got hidden spans, of which peers are told.
+    pub(super) hidden: BTreeSet<TurnId>,
     /// The kinds of erasure that the undo has to follow when the command ends.
     pub(super) screens_undo: BTreeSet<SelectorKind>,
 }

@@ -95,12 +95,13 @@ pub fn erasures<E>(
             visit(key, Row::Removal(Box::new(RemovalRow::Erasure(record))))?;
         }
     }
-    let kinds: [fn([u8; 16]) -> TenantKey; 4] = [
+    let kinds: [fn([u8; 16]) -> TenantKey; 5] = [
         // First, because they decide what the others do.
         |id| TenantKey::Removal(RemovalKey::Record(ErasedId::from_bytes(id))),
         |id| TenantKey::Tombstone(MemoryId::from_bytes(id)),
         |id| TenantKey::Redirect(MemoryId::from_bytes(id)),
         |id| TenantKey::Erased(ErasedId::from_bytes(id)),
+        |id| TenantKey::Removal(RemovalKey::Hidden(ErasedId::from_bytes(id))),
     ];
     for kind in kinds {
         let mut next = Some(kind([0; 16]));
@@ -206,6 +207,17 @@ pub fn replay(tables: &mut dyn Tables, now: Stamp, key: Key, row: Row) -> Replay
     };
     match place {
         TenantKey::Removal(RemovalKey::Record(id)) => replay_removal(tables, now, tenant, id, row),
+        TenantKey::Removal(RemovalKey::Hidden(_)) => {
+            if let Row::Removal(row) = &row
+                && let RemovalRow::Hidden(hidden) = &**row
+                && rows.turn_row(hidden.turn).is_some()
+            {
+                change(tables, &tenant, now, &|tx| {
+                    super::forget::hide_in_any_format(tx, hidden)
+                });
+            }
+            Replayed::Nothing
+        }
         TenantKey::Retention => {
             if matches!(row, Row::Retention(later) if later.unmarked_until() > rows.retention().unmarked_until()) {
                 change(tables, &tenant, now, &drop_replaced_metadata);

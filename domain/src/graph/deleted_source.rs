@@ -22,6 +22,9 @@ pub enum DeletedSource {
     Span(u32, u32),
     /// What the importing node has read in such a range. Apply hides it from format 7 on.
     Statement(Fingerprint),
+    /// The turn's ranges were stored by format 8, so nothing is extracted again. Earlier releases skip this as an unknown memory.
+    #[doc(hidden)]
+    Stored,
 }
 
 impl DeletedSource {
@@ -52,6 +55,7 @@ impl DeletedSource {
             Self::WholeTurn => (0, VARIANT),
             Self::Span(start, end) => (1, VARIANT | u64::from(start) << 32 | u64::from(end)),
             Self::Statement(statement) => (2, statement.0),
+            Self::Stored => (3, VARIANT),
         };
         let mut bytes = u128::from(value).to_be_bytes();
         bytes[..7].copy_from_slice(&PREFIX);
@@ -67,6 +71,7 @@ impl DeletedSource {
             0 => Some(Self::WholeTurn),
             1 => Some(Self::Span(((value & !VARIANT) >> 32) as u32, value as u32)),
             2 => Some(Self::Statement(Fingerprint(value))),
+            3 => Some(Self::Stored),
             _ => None,
         }
     }
@@ -80,6 +85,7 @@ mod tests {
     fn placeholders_keep_their_encoding() {
         for (source, id) in [
             (DeletedSource::WholeTurn, "de1e7ed0-0000-8000-8000-000000000000"),
+            (DeletedSource::Stored, "de1e7ed0-0000-8003-8000-000000000000"),
             (DeletedSource::Span(16, 47), "de1e7ed0-0000-8001-8000-00100000002f"),
             (
                 DeletedSource::Statement(Fingerprint(u64::MAX)),

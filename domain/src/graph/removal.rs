@@ -138,6 +138,10 @@ pub enum RemovalKey {
     /// Who gave a memory evidence that it no longer has, and where, because it may still have their wording. By memory, number
     /// and evidence.
     Former(ErasedId, u32, ErasedId),
+    /// The hidden spans of a turn. From format 8, like the following.
+    Hidden(ErasedId),
+    /// By a hash of a person or service.
+    Watches(u64),
 }
 
 impl RemovalKey {
@@ -154,6 +158,8 @@ impl RemovalKey {
             Self::Former(memory, number, id) => {
                 [&[11][..], &memory.bytes(), &number.to_be_bytes(), &id.bytes()].concat()
             }
+            Self::Hidden(turn) => [&[12][..], &turn.bytes()].concat(),
+            Self::Watches(owner) => [&[13][..], &owner.to_be_bytes()].concat(),
             Self::Clearing(hash) => [&[7][..], &hash.to_be_bytes()].concat(),
             Self::Difference(list, phase, id, version) => [
                 &[8][..],
@@ -186,6 +192,8 @@ impl RemovalKey {
             (9, 18) => Self::Erasure(*bytes.get(1)?, id(2)?),
             (10, 33) => Self::Retired(id(1)?, id(17)?),
             (11, 37) => Self::Former(id(1)?, u32::from_be_bytes(*bytes.get(17..)?.first_chunk()?), id(21)?),
+            (12, 17) => Self::Hidden(id(1)?),
+            (13, 9) => Self::Watches(number()?),
             _ => return None,
         })
     }

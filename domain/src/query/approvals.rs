@@ -171,6 +171,10 @@ pub fn contents(command: &Command) -> Vec<(&'static str, String)> {
                 .map(|new| (new.turn.role.word(), new.turn.text.clone())),
         ),
         Command::DeleteMemory { id, .. } => all.push(("memory", id.to_string())),
+        Command::Forget(c) => {
+            all.extend(c.memories.iter().map(|id| ("memory", id.to_string())));
+            all.extend(c.turns.iter().map(|id| ("turn", id.to_string())));
+        }
         Command::UndoCuration(c) => all.extend(c.memories.iter().map(|id| ("memory", id.to_string()))),
         Command::ChangeTurns(c) => {
             if let TurnChange::Delete(ids) = &c.change {

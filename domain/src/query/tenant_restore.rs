@@ -168,6 +168,9 @@ pub fn effective(rows: TenantRows<'_>, mut difference: Difference, keeps_later: 
         Difference::Hide(passages) => {
             !rows.was_erased(id) && !rows.is_erased(ErasedId::of_deleted_source(passages.turn))
         }
+        Difference::HideSpans(hidden) => {
+            !rows.was_erased(id) && rows.hidden_spans(hidden.turn).as_ref() != Some(hidden)
+        }
         Difference::Version(memory, version) => rows.get(TenantKey::Version(*memory, version.version)).is_none(),
         Difference::Put(Record::Session(session), _) => {
             match rows.session(&name_key(&session.project), &session.session_id) {

@@ -169,6 +169,8 @@ pub enum Command {
     ChangeSignIn(Box<ChangeSignIn>),
     /// A tenant's command, with the leader's decision on whether it can wait for approval. Needs format 4.
     Reviewed(Review, Box<Self>),
+    /// Deletes several items as one batch, and hides parts of turns. Needs format 8.
+    Forget(Box<super::forget::Forget>),
 }
 
 impl Command {
@@ -202,6 +204,7 @@ impl Command {
             Self::SplitAlias(c) => Some(&c.tenant),
             Self::Reviewed(_, command) => command.tenant(),
             Self::Recovery(c) => Some(&c.tenant),
+            Self::Forget(c) => Some(&c.tenant),
             Self::ChangePeople(_)
             | Self::ChangeSignIn(_)
             | Self::ExpireRequests { .. }

@@ -122,6 +122,12 @@ impl Command {
             Self::Federate(_) => row(Unrestricted, Records, Immediate, Free, Recorded),
             Self::Decide(_) => row(Unrestricted, Request, Immediate, Free, Silent),
             Self::DeleteMemory { id, .. } => row(memories(&[*id]), NoText, Immediate, Free, Recorded),
+            // The leader has found the hidden spans: they repeat a memory that the caller may delete, or are the caller's own.
+            Self::Forget(c) => {
+                let named = c.memories.iter().copied().map(Stored::Memory);
+                let named = named.chain(c.turns.iter().copied().map(Stored::Turn));
+                row(Items(named.collect()), NoText, Immediate, Free, if c.deletes() { Recorded } else { Silent })
+            }
             Self::DeleteLink { id, .. } => row(link(*id), NoText, Immediate, Free, Recorded),
             Self::Clear(c) => match &c.target {
                 ClearTarget::Session { project: Some(name), .. } => row(Project(name), NoText, Immediate, Free, Recorded),

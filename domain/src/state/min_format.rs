@@ -81,6 +81,7 @@ impl Command {
                 }
                 _ => FormatVersion::FIRST,
             },
+            Self::Forget(_) => FormatVersion::EIGHTH,
             Self::RotateKey { .. } => FormatVersion::SECOND,
             Self::Audit(_) => FormatVersion::SECOND,
             Self::ActivateFormat(version) => FormatVersion::SECOND.max(*version),
@@ -90,7 +91,7 @@ impl Command {
     }
 }
 
-/// Whether a command brings in members, or a share rule for a project without a namespace of its own.
+/// Whether a command brings in members, hidden spans, or a share rule for a project without a namespace of its own.
 fn is_of_format_8(command: &Command) -> bool {
     match command {
         Command::SetPolicy(_, policy) | Command::InstallPolicy(_, policy) => {
@@ -99,6 +100,21 @@ fn is_of_format_8(command: &Command) -> bool {
         Command::Federate(federate) => match &federate.action {
             Action::NoteRules(Some(rules)) => rules.keys().any(Pattern::is_project_name),
             Action::NotePull(pull) => pull.rules.keys().any(Pattern::is_project_name),
+            Action::HideSpans(..) => true,
+            _ => false,
+        },
+        Command::Reviewed(_, command) => matches!(**command, Command::Forget(_)),
+        Command::Recovery(recovery) => match &recovery.step {
+            RecoveryStep::Stage(_, all) => all.iter().any(|one| matches!(one, Difference::HideSpans(_))),
+            _ => false,
+        },
+        Command::MoveStep(step) => match &step.step {
+            Step::Import(chunk) => chunk.rows.iter().any(|row| {
+                matches!(
+                    row.key,
+                    TenantKey::Removal(RemovalKey::Hidden(_) | RemovalKey::Watches(_))
+                )
+            }),
             _ => false,
         },
         _ => false,
@@ -116,7 +132,7 @@ fn has_extension(command: &Command) -> bool {
     let of_difference = |difference: &Difference| match difference {
         Difference::Put(record, _) => of_record(record),
         Difference::Version(_, version) => extension::is_in(&version.tags),
-        Difference::Remove(..) | Difference::Hide(_) => false,
+        Difference::Remove(..) | Difference::Hide(_) | Difference::HideSpans(_) => false,
     };
     match command {
         Command::Reviewed(_, command) => has_extension(command),
@@ -201,7 +217,8 @@ fn is_of_format_3(action: &Action) -> bool {
         | Action::Evict(_)
         | Action::Withhold(_)
         | Action::NoteSearch(_)
-        | Action::Hide(_) => true,
+        | Action::Hide(_)
+        | Action::HideSpans(..) => true,
     }
 }
 

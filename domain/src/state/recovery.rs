@@ -5,10 +5,12 @@ use std::collections::BTreeMap;
 use crate::base::id::{ErasedId, MemoryId, TenantId};
 use crate::base::time::Millis;
 use crate::governance::erasure::record::ErasureRecord;
+use crate::graph::hidden::HiddenSpans;
 use crate::graph::memory::{Vector, Version};
 use crate::graph::record::Record;
 use crate::graph::removal::{HiddenPassages, Removal, RemovalKey, RemovedKind};
 use crate::graph::transcript::Session;
+use crate::state::forget::Watches;
 use crate::state::tables::{Row, TenantKey};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,6 +61,8 @@ pub enum Difference {
     Remove(RemovedKind, ErasedId),
     /// Needs format 5.
     Hide(HiddenPassages),
+    /// Needs format 8.
+    HideSpans(HiddenSpans),
 }
 
 impl Difference {
@@ -80,6 +84,7 @@ impl Difference {
             Self::Put(Record::Tombstone(id, _), _) => (9, (*id).into(), 0),
             Self::Put(Record::Redirect(redirect), _) => (10, redirect.from.into(), 0),
             Self::Hide(passages) => (11, passages.turn.into(), 0),
+            Self::HideSpans(hidden) => (12, hidden.turn.into(), 0),
         }
     }
 
@@ -98,6 +103,7 @@ impl Difference {
                     link.reason.len() + link.resolution.as_ref().map_or(0, |settled| settled.note.len())
                 }
                 Self::Version(_, version) => version.content.len() + version.note.len(),
+                Self::HideSpans(hidden) => 32 * hidden.spans.len(),
                 Self::Put(..) | Self::Remove(..) | Self::Hide(_) => 0,
             }
     }
@@ -132,6 +138,8 @@ pub enum RemovalRow {
     /// Under `TenantKey::Trash`: a row as it was. Under `RemovalKey::Former`: evidence without its text.
     Trashed(Box<Row>),
     Erasure(ErasureRecord),
+    Hidden(HiddenSpans),
+    Watches(Watches),
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

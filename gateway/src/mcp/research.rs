@@ -71,6 +71,17 @@ fn title(text: &str) -> String {
     crate::response::shorten(text, TITLE_BYTES).0
 }
 
+/// Starts the text of a turn that says something which has been retired or replaced.
+fn outdated(turn: &Value) -> &'static str {
+    if turn["superseded"] == true {
+        "[outdated] "
+    } else if turn["possibly_outdated"] == true {
+        "[possibly outdated] "
+    } else {
+        ""
+    }
+}
+
 impl Research<'_> {
     fn marked(&self, project: &str, title: &str) -> String {
         let mark = match person_of(project) {
@@ -144,8 +155,9 @@ impl Research<'_> {
             };
             let [id, project, session, said] =
                 ["turn_id", "project", "session_id", "text"].map(|name| text(turn, name));
+            let said = format!("{}{said}", outdated(turn));
             Some(
-                json!({"id": format!("{TURN}{id}:{project}"), "title": self.marked(project, &title(said)), "url": self.conversation(project, session), "text": said}),
+                json!({"id": format!("{TURN}{id}:{project}"), "title": self.marked(project, &title(&said)), "url": self.conversation(project, session), "text": said}),
             )
         };
         Ok(json!({"results": list(&found, "fusion_hits").filter_map(result).collect::<Vec<_>>()}))
@@ -173,17 +185,18 @@ impl Research<'_> {
         let own = own.ok_or_else(|| Fault::new("not_found", "there is no such turn; search again"))?;
         let line = |entry| {
             format!(
-                "{}: {}{}",
+                "{}: {}{}{}",
                 text(entry, "role"),
+                outdated(entry),
                 text(entry, "content"),
                 if entry["truncated"] == true { " [cut]" } else { "" }
             )
         };
         Ok(json!({
             "id": id,
-            "title": title(text(own, "content")),
+            "title": title(&format!("{}{}", outdated(own), text(own, "content"))),
             "url": self.conversation(project, text(own, "session")),
-            "text": list(&replay, "entries").map(line).collect::<Vec<_>>().join("\n\n"),
+            "text": list(&replay, "entries").filter(|entry| !text(entry, "content").is_empty()).map(line).collect::<Vec<_>>().join("\n\n"),
             "metadata": {"said_at": own["observed_at"]},
         }))
     }

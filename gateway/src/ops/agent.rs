@@ -29,12 +29,15 @@ pub(crate) struct AgentTool {
 }
 
 pub(super) static DELETE_NODE: AgentTool = AgentTool {
-    description: "Delete a memory or a turn. If something has only changed, use store_node with supersedes.",
-    fields: &["node_id"],
-    confirmation: Some(|fields| match fields["receipt"].is_null() {
-        true => "Deleted the turn. Memories that came from it stay: search again, and delete those too.".to_owned(),
-        false => format!("Deleted {}.", handle(&fields["id"])),
-    }),
+    description: "Forget a memory, or a turn with its exchange. Put further handles in also. If something has only changed, use \
+                  store_node with supersedes.",
+    fields: &["node_id", "also"],
+    confirmation: Some(
+        |fields| match fields["receipt"].is_null() && fields["report"].is_null() {
+            true => "Deleted the turn. Memories that came from it stay: search again, and delete those too.".to_owned(),
+            false => format!("Deleted {}.", handle(&fields["id"])),
+        },
+    ),
 };
 
 pub(super) static MEMORY_REPLAY: AgentTool = AgentTool {
@@ -54,7 +57,10 @@ pub(super) static OBSERVE_CONVERSATION: AgentTool = AgentTool {
         "session_id",
         "observed_at",
     ],
-    confirmation: Some(|_| "Stored the turn.".to_owned()),
+    confirmation: Some(|fields| match fields["verbatim_stored"] == true {
+        true => "Stored the turn.".to_owned(),
+        false => "The turn was not kept.".to_owned(),
+    }),
 };
 
 pub(super) static PRIME_CONTEXT: AgentTool = AgentTool {
@@ -105,7 +111,7 @@ pub(super) static STORE_NODE: AgentTool = AgentTool {
 };
 
 pub(super) static UPDATE_NODE: AgentTool = AgentTool {
-    description: "Correct a memory's wording, or retire it with valid_to. Earlier versions are kept.",
+    description: "Correct a memory's wording, or retire it with valid_to. An edit forgets nothing: for that, use delete_node.",
     fields: &["node_id", "content", "label", "valid_to", "reason"],
     confirmation: Some(|fields| format!("Updated {}.", handle(&fields["id"]))),
 };
@@ -142,8 +148,11 @@ pub(super) fn confirm(entry: &Entry, mut result: Fitted) -> Fitted {
     lines.extend(
         fields["readers"]
             .as_str()
+            .filter(|readers| !readers.is_empty())
             .map(|readers| format!("{}.", readers.replace(char::is_control, " "))),
     );
+    let report = fields["report"].as_array().into_iter().flatten();
+    lines.extend(report.filter_map(Value::as_str).map(str::to_owned));
     let text = |line: &Value| line["text"].as_str().map(str::to_owned);
     lines.extend(list("superseded").map(|id| format!("It replaces {}.", handle(id))));
     if list("replaced").next().is_some() {

@@ -76,6 +76,7 @@ pub(crate) struct Context<'a> {
     pub(super) call: Call,
     pub(super) now: Millis,
     pub(super) surface: Surface,
+    pub(super) is_verbatim: bool,
     /// The project and the agent that the call means.
     pub(super) scope: waggle_domain::base::scope::Scope,
     /// Whether the caller named a project, other than the connection's default.

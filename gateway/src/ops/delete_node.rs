@@ -1,3 +1,4 @@
+use waggle_domain::base::format::FormatVersion;
 use wire::transcripts_request::{Action, Delete};
 
 use super::prelude::*;
@@ -6,6 +7,9 @@ use crate::route::Call;
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct DeleteNode {
     node_id: Id,
+    /// At /mcp/agent: further memories and turns
+    #[schemars(extend("x-hidden" = true))]
+    also: Option<List<Id, IDS_PER_CALL_MAX>>,
     /// Refuse if it changed since
     #[schemars(extend("x-rest-only" = true))]
     expected_version: Option<Version>,
@@ -19,6 +23,8 @@ output! {
         deleted_edges: u32,
         turns_kept: u32,
         receipt?: String,
+        /// At `/mcp/agent`: what else went, and what still says it.
+        report?: Vec<String>,
     }
 }
 
@@ -29,19 +35,33 @@ impl Operation for DeleteNode {
     const EFFECT: Effect = Effect::Destructive;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        let also = self.also.map(|list| list.0).unwrap_or_default();
+        let forgets = cx.surface == Surface::Agent && cx.active_format().await? >= FormatVersion::EIGHTH;
+        if !also.is_empty() && !forgets {
+            cx.require_format(FormatVersion::EIGHTH).await?;
+            let what = "field 'also' is only for /mcp/agent; delete each memory with a call of its own";
+            return Err(Fault::validation("also", what));
+        }
         let request = wire::DeleteMemoryRequest {
+            forgets,
+            also: also.into_iter().map(Id::to_vec).collect(),
             context: None,
             id: self.node_id.to_vec(),
             expected_version: self.expected_version.map(|version| version.0),
         };
         let reply = match cx.send(request).await {
             // An agent cannot tell the handle of a turn from that of a memory.
-            Err(fault) if fault.code == "not_found" && cx.surface == Surface::Agent => {
+            Err(fault) if fault.code == "not_found" && cx.surface == Surface::Agent && !forgets => {
                 return delete_turn(cx, self.node_id).await?.map(Reply::from).ok_or(fault);
             }
             reply => reply?,
         };
+        let report = match &reply.forgotten {
+            Some(forgotten) => Box::pin(super::forgotten::report(cx, forgotten)).await,
+            None => Vec::new(),
+        };
         Ok(Reply::from(DeletedNode {
+            report,
             id: id(&reply.id),
             label: reply.label,
             deleted: reply.deleted,
@@ -52,6 +72,7 @@ impl Operation for DeleteNode {
     }
 }
 
+/// Before format 8, a turn goes alone.
 async fn delete_turn(cx: &Context<'_>, turn: Id) -> Result<Option<DeletedNode>, Fault> {
     let action = Action::Delete(Delete {
         transcript_id: turn.to_vec(),

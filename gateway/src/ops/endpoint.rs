@@ -23,15 +23,17 @@ pub(crate) struct Endpoint {
     spared: Spared,
     /// A model chooses what a service stores there, so a write without a project is for no end user.
     pub(super) keeps_notes_inside: bool,
+    /// A replay is verbatim, and includes the words of deleted memories.
+    pub(super) is_verbatim: bool,
 }
 
 #[rustfmt::skip]
 impl Endpoint {
-    pub(crate) const REST: Self =     Self { surface: Surface::Rest,  spared: Spared::Nobody,    keeps_notes_inside: false };
+    pub(crate) const REST: Self =     Self { surface: Surface::Rest,  spared: Spared::Nobody,    keeps_notes_inside: false, is_verbatim: true };
     /// `/mcp`, and the endpoints with a part of its tools.
-    pub(crate) const MCP: Self =      Self { surface: Surface::Mcp,   spared: Spared::Nobody,    keeps_notes_inside: false };
-    pub(crate) const AGENT: Self =    Self { surface: Surface::Agent, spared: Spared::Everybody, keeps_notes_inside: true };
-    pub(crate) const RESEARCH: Self = Self { surface: Surface::Rest,  spared: Spared::People,    keeps_notes_inside: false };
+    pub(crate) const MCP: Self =      Self { surface: Surface::Mcp,   spared: Spared::Nobody,    keeps_notes_inside: false, is_verbatim: true };
+    pub(crate) const AGENT: Self =    Self { surface: Surface::Agent, spared: Spared::Everybody, keeps_notes_inside: true, is_verbatim: false };
+    pub(crate) const RESEARCH: Self = Self { surface: Surface::Rest,  spared: Spared::People,    keeps_notes_inside: false, is_verbatim: false };
 }
 
 impl Endpoint {

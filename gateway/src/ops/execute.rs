@@ -143,6 +143,7 @@ async fn run(
         },
         names_project,
         surface,
+        is_verbatim: endpoint.is_verbatim,
         utc_offset_minutes: arguments
             .get("observed_at")
             .or_else(|| arguments.get("valid_from"))

@@ -238,6 +238,7 @@ async fn read_page(
             authors: authors.clone(),
             for_end_users: false,
             filter: filter.clone(),
+            hides_deleted: cx.caller.identity.is_viewer,
         };
         let found = cx.send(request).await?;
         limit = limit.saturating_sub((found.memories.len() + found.links.len()) as u32);

@@ -78,6 +78,8 @@ output! {
         spans: Vec<[u32; 2]>,
         content_bytes: usize,
         truncated: bool,
+        /// With `around`: it says something that has been retired or replaced.
+        superseded?: bool,
     }
 
     pub(super) struct EntryError {
@@ -122,6 +124,7 @@ impl Operation for MemoryReplay {
             },
             shown,
             skip,
+            is_recall: !cx.is_verbatim || cx.caller.identity.is_viewer,
         };
         let found = cx.send(request).await?;
         let failed = found
@@ -238,6 +241,7 @@ async fn lines(cx: &Context<'_>, mut found: wire::ReplayReply, threads: Vec<wire
         author: entry.author,
         origin_site: entry.origin_site,
         pasted: entry.pasted,
+        superseded: entry.superseded,
         ..Default::default()
     };
     let own = found.entries.iter().filter(|entry| !entry.neighbour).count();
@@ -311,6 +315,7 @@ fn item(entry: wire::ReplayEntry) -> Item {
             spans: entry.spans.iter().map(|span| [span.start, span.end]).collect(),
             content_bytes: entry.text.len(),
             truncated: entry.cut,
+            superseded: entry.superseded,
         });
         value.status = match entry.error_code.as_str() {
             "" if entry.cut => "truncated",

@@ -6,6 +6,10 @@ use crate::response::ListOf;
 
 /// The tolerated clock skew.
 const AHEAD_MAX: i64 = 5 * 60 * Millis::SECOND;
+const NOT_KEPT: &str = "not_kept: it repeats what you have just deleted, so it went to the trash with that. If it is about \
+                        something else, repeat this call to store it";
+const WORDS_HIDDEN: &str = "words_hidden: it repeats what you have just deleted or stored privately, so those words are \
+                            hidden. Search for them, and delete any memory that still has them";
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct ObserveConversation {
@@ -81,11 +85,20 @@ impl Operation for ObserveConversation {
             utc_offset_minutes: cx.utc_offset_minutes,
         };
         let stored = cx.send(request).await?;
+        if stored.is_forgotten {
+            return Ok(Reply::from(Observed {
+                warnings: vec![NOT_KEPT.to_owned()],
+                project,
+                ..Observed::default()
+            }));
+        }
         let created_count = stored.stored.iter().filter(|stored| stored.created).count();
         let secrets = stored.secrets_left_out;
         let warning = format!(
             "secrets_left_out: {secrets} places look like secrets; no memory holds them, the stored conversation does"
         );
+        let mut warnings = Vec::from_iter((secrets > 0).then_some(warning));
+        warnings.extend(stored.has_hidden_words.then(|| WORDS_HIDDEN.to_owned()));
         let mut reply = Reply::from(Observed {
             turn_id: id(&stored.pair_id),
             transcript_ids: ids(&stored.transcript_ids),
@@ -95,7 +108,7 @@ impl Operation for ObserveConversation {
             created_count,
             reused_count: stored.stored.len() - created_count,
             redactions: stored.redactions,
-            warnings: Vec::from_iter((secrets > 0).then_some(warning)),
+            warnings,
             extraction_errors: stored.extraction_errors,
             possibly_outdated: stored.possibly_outdated.into_iter().map(Into::into).collect(),
             scope_note: stored.scope_note,

@@ -10,6 +10,8 @@ const NOTHING_SUPERSEDED: &str =
     "nothing was superseded: those IDs are of this memory, of replaced ones, or of turns without a rule";
 const PLACEHOLDER: &str = "[REDACTED:";
 const MASKED: &str = "redacted: a part of the text, such as a credential, was masked before it was stored";
+const WORDS_HIDDEN: &str = "words_hidden: a conversation that more people read said the same, so those sentences are hidden \
+                            there, and what was extracted from them is in the trash";
 const BY_KEYWORDS: &str =
     "nearest_by_keywords: a vector was missing, so keywords were compared; search for what this may replace";
 const NOT_COMPARED: &str =
@@ -111,6 +113,7 @@ impl Operation for StoreNode {
             copy_of: Vec::new(),
             copied_version: 0,
             moves: false,
+            refuses_rivals: cx.surface == Surface::Agent,
             span_start: self.span_start,
             span_end: self.span_end,
             context: None,
@@ -139,6 +142,9 @@ impl Stored {
         let placeholders = request.content.matches(PLACEHOLDER).count();
         let request = crate::hooks::pre_store(cx.app, cx.caller, &cx.call, request).await?;
         let reply = cx.send(request).await?;
+        if !reply.rivals.is_empty() {
+            return Err(Box::pin(lost_race(cx, &reply.rivals)).await);
+        }
         let stored = reply.stored.unwrap_or_default();
         let memory = stored.memory.clone().unwrap_or_default();
         let mut nearest = Box::pin(related_lines::of(cx, &reply.nearest)).await;
@@ -152,6 +158,7 @@ impl Stored {
         let mut warnings = warnings([
             (names_others && reply.superseded.is_empty(), NOTHING_SUPERSEDED),
             (is_masked, MASKED),
+            (reply.has_hidden_words, WORDS_HIDDEN),
             (reply.is_nearest_by_keywords, BY_KEYWORDS),
             (reply.is_nearest_unknown, NOT_COMPARED),
         ]);
@@ -175,6 +182,17 @@ impl Stored {
             possible_duplicates: reply.possible_duplicates.into_iter().map(Into::into).collect(),
         })
     }
+}
+
+async fn lost_race(cx: &Context<'_>, rivals: &[wire::NodeHit]) -> Fault {
+    let mut what =
+        "nothing was stored, because what it supersedes has been replaced already. If yours should replace that too, \
+                    repeat this call with its handle in supersedes."
+            .to_owned();
+    for line in related_lines::of(cx, rivals).await {
+        what += &format!("\n{}", line.text);
+    }
+    Fault::new("version_conflict", what).with_field("supersedes")
 }
 
 pub(super) fn not_blank(field: &str, text: String) -> Result<String, Fault> {

@@ -14,6 +14,8 @@ pub mod invitation;
 mod names;
 pub mod outbound;
 mod session;
+#[doc(hidden)]
+pub mod spans;
 pub mod telemetry;
 pub mod tls;
 mod verify;

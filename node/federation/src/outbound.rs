@@ -36,6 +36,7 @@ pub fn respond(rows: TenantRows<'_>, sites: &Sites, peer: &str, request: &Reques
     }
     let signer = Signer::new(sites, rows.tenant());
     let mut packer = Packer {
+        rows,
         feed: &feed,
         signer,
         covers_attributes,
@@ -132,6 +133,7 @@ pub(crate) const fn response_bytes_max(request: &Request) -> usize {
 
 /// Fills a batch within the limits that the receiver enforces.
 struct Packer<'a> {
+    rows: TenantRows<'a>,
     feed: &'a Outbound<'a>,
     signer: Signer<'a>,
     /// Both sites have format 7.
@@ -148,9 +150,18 @@ impl Packer<'_> {
         has_room && self.bytes <= self.bytes_max
     }
 
+    /// The same for a record, with room for the hidden spans that are added beside a turn.
+    fn admit_record(&mut self, key: RecordKey, item: &[u8]) -> bool {
+        let fits = self.admit(item);
+        if let RecordKey::Turn(id) = key {
+            self.bytes += crate::spans::pack(self.rows, id).len();
+        }
+        fits && self.bytes <= self.bytes_max
+    }
+
     fn echo(&mut self, record: &Record) -> bool {
         let echo = convert::summary(Summary::of(record), 0);
-        let fits = self.admit(&echo.encode_to_vec());
+        let fits = self.admit_record(record.key, &echo.encode_to_vec());
         self.batch.echoes.extend(fits.then_some(echo));
         fits
     }
@@ -176,7 +187,7 @@ impl Packer<'_> {
             self.batch.oversized.extend(fits.then(|| key.to_bytes()));
             return fits;
         }
-        let fits = self.admit(&bytes);
+        let fits = self.admit_record(key, &bytes);
         self.batch.records.extend(fits.then_some(bytes));
         fits
     }

@@ -6,7 +6,6 @@ use waggle_domain::graph::attributes::{MemoryAttributes, Provenance};
 use waggle_domain::graph::episode::{Activity, CODING_CLIENTS};
 use waggle_domain::graph::transcript::{Session, Turn};
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_language::deleted::without_deleted;
 use waggle_language::dialogue::{is_explicit, is_for_now, subject_size};
 use waggle_language::extract::secrets::masked;
 use waggle_language::fragment::is_fragment;
@@ -40,7 +39,7 @@ pub fn activity_of(rows: TenantRows<'_>, turn: &Turn) -> Option<Activity> {
         REACH as usize,
     ) {
         match rows.turn_row(id)?.role {
-            Role::Tool => return Activity::parse(&rows.turn(id)?.text),
+            Role::Tool => return Activity::parse(&crate::turns::read(rows, id)?.text),
             Role::User | Role::System if is_answered => break,
             role => is_answered |= role == Role::Assistant,
         }
@@ -54,7 +53,7 @@ pub fn title_of(rows: TenantRows<'_>, project_key: &str, session: &str) -> Optio
     let titled = |roles: &[Role]| {
         ids.iter().find_map(|(_, id)| {
             let turn = rows.turn_row(*id).filter(|turn| roles.contains(&turn.role))?;
-            let text = without_deleted(rows, rows.turn(turn.id)?)?.text;
+            let text = crate::turns::read(rows, turn.id)?.text;
             let text = masked(&text[..text.floor_char_boundary(TITLED_BYTES_MAX)]).to_string();
             let lines = text
                 .split("```")

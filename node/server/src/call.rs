@@ -139,6 +139,12 @@ impl Call {
         self
     }
 
+    /// For a write that names its items by their IDs.
+    pub(crate) const fn showing_end_users(mut self) -> Self {
+        self.hides_end_users = false;
+        self
+    }
+
     /// What its reads are filtered by. Members are read with the rows, so a change applies to the very next call.
     pub(crate) fn view(&self, rows: TenantRows<'_>) -> Option<Permissions> {
         if self.viewer.is_privileged {

@@ -20,6 +20,7 @@ mod extracted;
 mod feed;
 mod filters;
 mod follower_read;
+pub(crate) mod forget;
 mod handles;
 mod handoff;
 mod health;

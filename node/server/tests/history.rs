@@ -99,7 +99,7 @@ impl Running {
         let request = DeleteMemoryRequest {
             context: self.context(""),
             id: id.to_vec(),
-            expected_version: None,
+            ..DeleteMemoryRequest::default()
         };
         self.memory.delete_memory(request).await.unwrap().into_inner()
     }

@@ -12,7 +12,7 @@ use waggle_domain::state::federation_rows::{FederationRow, FeedState};
 
 use super::generated as pb;
 use super::generated::{federate, federation_row as row, revision};
-use super::malformed::{Malformed, id, need, tenant, texts, word};
+use super::malformed::{Malformed, id, ids, need, tenant, texts, word};
 use super::message::{Persisted, from_messages, needed, optional, to_messages};
 
 impl Persisted for RecordKey {
@@ -319,6 +319,10 @@ impl Persisted for Federate {
             }),
             Action::NoteSearch(at) => Case::NoteSearch(at.0),
             Action::Hide(all) => Case::Hide(federate::Hide { all: to_messages(all) }),
+            Action::HideSpans(deleted, all) => Case::HideSpans(federate::HideSpans {
+                deleted: deleted.iter().map(|id| id.bytes().to_vec()).collect(),
+                all: to_messages(all),
+            }),
             Action::Withhold(keys) => Case::Withhold(federate::Keys {
                 keys: to_messages(keys),
             }),
@@ -347,6 +351,10 @@ impl Persisted for Federate {
             Case::Evict(m) => Action::Evict(from_messages("evict.keys", m.keys)?),
             Case::NoteSearch(at) => Action::NoteSearch(Millis(at)),
             Case::Hide(m) => Action::Hide(from_messages("hide.all", m.all)?),
+            Case::HideSpans(m) => Action::HideSpans(
+                ids("hide.deleted", &m.deleted, MemoryId::from_bytes)?,
+                from_messages("hide.all", m.all)?,
+            ),
             Case::Withhold(m) => Action::Withhold(from_messages("withhold.keys", m.keys)?),
         };
         Ok(Self {

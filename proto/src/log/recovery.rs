@@ -107,9 +107,10 @@ impl Persisted for Difference {
             ),
             Self::Version(_, version) => (Case::Version(version.to_message()), None),
             Self::Hide(passages) => (Case::Hide(passages.to_message()), None),
+            Self::HideSpans(hidden) => (Case::HideSpans(hidden.to_message()), None),
             Self::Remove(kind, _) => (Case::Remove(*kind as i32), None),
         };
-        let id = if matches!(self, Self::Put(..) | Self::Hide(_)) {
+        let id = if matches!(self, Self::Put(..) | Self::Hide(_) | Self::HideSpans(_)) {
             Vec::new()
         } else {
             self.id().bytes().to_vec()
@@ -130,6 +131,7 @@ impl Persisted for Difference {
                 Box::new(Persisted::from_message(version)?),
             ),
             Case::Hide(passages) => Self::Hide(Persisted::from_message(passages)?),
+            Case::HideSpans(hidden) => Self::HideSpans(Persisted::from_message(hidden)?),
             Case::Remove(number) => Self::Remove(kind(number)?, item(&m.id)?),
         })
     }
@@ -255,6 +257,8 @@ impl Persisted for RemovalRow {
                 expires_at: entry.expires_at.0,
             }),
             Self::Erasure(record) => Case::Erasure(record.to_message()),
+            Self::Hidden(hidden) => Case::Hidden(hidden.to_message()),
+            Self::Watches(watches) => Case::Watches(watches.to_message()),
             Self::Index => Case::Index(true),
             Self::Clearing(batch) => Case::Clearing(*batch),
             Self::Difference(difference) => Case::Difference(difference.to_message()),
@@ -295,6 +299,8 @@ impl Persisted for RemovalRow {
                 expires_at: Millis(m.expires_at),
             }),
             Case::Erasure(m) => Self::Erasure(Persisted::from_message(m)?),
+            Case::Hidden(m) => Self::Hidden(Persisted::from_message(m)?),
+            Case::Watches(m) => Self::Watches(Persisted::from_message(m)?),
             Case::Index(_) => Self::Index,
             Case::Clearing(batch) => Self::Clearing(batch),
             Case::Difference(m) => Self::Difference(Persisted::from_message(m)?),

@@ -2,7 +2,7 @@
 //!
 //! They are listed by name, so that adding one does not change what a seed gives elsewhere.
 
-use waggle_domain::base::id::EvidenceId;
+use waggle_domain::base::id::{EvidenceId, MemoryId};
 use waggle_domain::base::kind::Relationship;
 use waggle_domain::cluster::meta::{ApiKey, KeyId};
 use waggle_domain::federation::Action;
@@ -44,6 +44,10 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
     }),
     ("erasure_remove_contribution", Draw::erase_contribution),
     ("recovery_mask", Draw::mask_trash),
+    ("forget", Draw::forget),
+    ("federate_hide_spans", |draw| {
+        draw.federate(|draw| Action::HideSpans(vec![MemoryId::from_bytes(draw.bytes())], vec![draw.hidden_spans()]))
+    }),
     ("set_sites_removed", |draw| {
         let mut sites = draw.sites();
         sites.removed.clone_from(&sites.peers);
@@ -280,6 +284,8 @@ pub const NAMED_ROWS: &[(&str, Generator<Row>)] = &[
     ("removal_index", |draw| draw.removal_row(3)),
     ("removal_clearing", |draw| draw.removal_row(4)),
     ("removal_difference", |draw| draw.removal_row(5)),
+    ("removal_hidden", Draw::hidden_row),
+    ("removal_watches", Draw::watches_row),
     ("removal_trashed", |draw| draw.removal_row(6)),
 ];
 

@@ -1,13 +1,15 @@
 //! The trash, restores and sign-ins.
 
-use waggle_domain::base::id::{ErasedId, EvidenceId, Principal, TurnId};
+use waggle_domain::base::id::{ErasedId, EvidenceId, MemoryId, Principal, TurnId};
 use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::cluster::sign_in::{ChangeSignIn, SignInRecord};
 use waggle_domain::governance::erasure::record::{ErasureRecord, SelectorKind};
 use waggle_domain::governance::erasure::{Contribution, ErasedEdits, Erasure, Step, Target};
+use waggle_domain::graph::hidden::{HiddenSpan, HiddenSpans};
 use waggle_domain::graph::record::Record;
 use waggle_domain::graph::removal::{HiddenPassages, Removal, RemovalCause, RemovalKey, RemovedKind};
 use waggle_domain::state::command::Command;
+use waggle_domain::state::forget::{Forget, Watch, WatchChange, Watched, Watches};
 use waggle_domain::state::recovery::{
     Difference, Recovery, RecoveryStep, RemovalRow, RemovalState, Switching, TrashEntry,
 };
@@ -45,6 +47,46 @@ impl Draw {
             TurnId::from_bytes(self.bytes()),
             vec![Fingerprint(self.u64())],
         )
+    }
+
+    pub(super) fn hidden_spans(&mut self) -> HiddenSpans {
+        let mut hidden = HiddenSpans::new(TurnId::from_bytes(self.bytes()), 40);
+        for memory in [None, Some(MemoryId::from_bytes(self.bytes()))] {
+            hidden.add(HiddenSpan {
+                start: 3,
+                end: 17,
+                memory,
+            });
+        }
+        hidden
+    }
+
+    pub(super) fn forget(&mut self) -> Command {
+        Command::Forget(Box::new(Forget {
+            tenant: self.tenant(),
+            memories: vec![MemoryId::from_bytes(self.bytes())],
+            turns: vec![TurnId::from_bytes(self.bytes())],
+            hidden: vec![self.hidden_spans()],
+            batch: Some(self.u64()),
+            watch: Some((self.u64(), WatchChange::PrivateNote(MemoryId::from_bytes(self.bytes())))),
+        }))
+    }
+
+    pub(super) fn hidden_row(&mut self) -> Row {
+        Row::Removal(Box::new(RemovalRow::Hidden(self.hidden_spans())))
+    }
+
+    pub(super) fn watches_row(&mut self) -> Row {
+        let subjects = [
+            Watched::Batch(self.u64()),
+            Watched::PrivateNote(MemoryId::from_bytes(self.bytes())),
+        ];
+        let all = subjects.map(|subject| Watch {
+            at: self.time(),
+            subject,
+            awaits_chat: self.flag(),
+        });
+        Row::Removal(Box::new(RemovalRow::Watches(Watches { all: all.to_vec() })))
     }
 
     pub(super) fn mask_trash(&mut self) -> Command {

@@ -182,7 +182,7 @@ async fn a_reply_that_repeats_an_edited_memory_is_hidden_when_the_memory_is_dele
         I prefer firing the kiln on Sundays.\nGlaze colours:\nBrennofen braucht neue Ziegel.";
     for (project, reply, is_recalled) in [
         ("one-word", "The potter mixes glaze.", true),
-        ("unextracted", "Neue Ziegel, says the potter.", false),
+        ("another-sentence", "Neue Ziegel, says the potter.", true),
         ("repeated", "Sundays for firing the kiln, says the potter.", false),
         ("unrelated", "The potter has the key to the workshop.", true),
     ] {

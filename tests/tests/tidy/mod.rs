@@ -11,3 +11,4 @@ mod links;
 mod lints;
 mod repository;
 mod tags;
+mod turns;

@@ -309,8 +309,13 @@ impl Remote<'_> {
                     }
                     _ => None,
                 };
-                page.contents
-                    .extend(page.contents.iter().filter_map(hidden).collect::<Vec<_>>());
+                let spans = |difference: &Difference| match difference {
+                    Difference::Put(Record::Turn(turn, _), _) => rows.hidden_spans(turn.id).map(Difference::HideSpans),
+                    _ => None,
+                };
+                let mut more = Vec::from_iter(page.contents.iter().filter_map(hidden));
+                more.extend(page.contents.iter().filter_map(spans));
+                page.contents.extend(more);
                 sender.send(page).ok().context("the upload has ended")
             });
             drop(sender);

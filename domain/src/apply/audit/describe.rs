@@ -33,6 +33,7 @@ pub(super) fn activities(command: &Command, outcome: &Outcome) -> Vec<Activity> 
             (applied, stored.conflicts.as_slice())
         }
         Outcome::Remembered(stored) => (Some(remembered(stored)), stored.conflicts.as_slice()),
+        Outcome::Done if matches!(command, Command::Forget(_)) => return of_forgetting(command),
         Outcome::Updated { conflicts, .. } => (of_command(command), conflicts.as_slice()),
         _ => (of_outcome(outcome).or_else(|| of_command(command)), [].as_slice()),
     };
@@ -98,6 +99,19 @@ fn of_outcome(outcome: &Outcome) -> Option<Activity> {
         }
         _ => return None,
     })
+}
+
+fn of_forgetting(command: &Command) -> Vec<Activity> {
+    let mut all = Vec::new();
+    if let Command::Forget(forget) = command {
+        for id in &forget.memories {
+            all.push(Activity::new("graph.node.deleted", "delete", "node").on([id]));
+        }
+        if !forget.turns.is_empty() {
+            all.push(Activity::new("transcript.deleted", "delete", "transcript").on(&forget.turns));
+        }
+    }
+    all
 }
 
 fn of_command(command: &Command) -> Option<Activity> {
@@ -208,7 +222,12 @@ fn of_erasure(step: &Step) -> Activity {
 
 fn of_federation(federate: &Federate) -> Option<Activity> {
     let activity = match &federate.action {
-        Action::Scan | Action::NoteRules(_) | Action::NotePull(_) | Action::NoteSearch(_) | Action::Hide(_) => {
+        Action::Scan
+        | Action::NoteRules(_)
+        | Action::NotePull(_)
+        | Action::NoteSearch(_)
+        | Action::Hide(_)
+        | Action::HideSpans(..) => {
             return None;
         }
         Action::Evict(keys) => {

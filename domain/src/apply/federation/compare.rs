@@ -66,6 +66,33 @@ impl Records<'_, '_> {
         }
     }
 
+    /// Two sites that have replaced one memory by different statements get a conflict, whatever their words.
+    pub(super) fn oppose_successors(&mut self, replaced: MemoryId, successor: MemoryId) {
+        let rows = self.tx.rows();
+        let now = self.tx.now;
+        let Some(one) = rows.resolved(successor).filter(|one| is_open(one, now)) else {
+            return;
+        };
+        let origin_of = |id| Some(self.get(RecordKey::Memory(id))?.heads.pop()?.id.site);
+        let mut rivals = Vec::new();
+        for link in rows.links_at(replaced, Memory::LINKS_MAX as usize) {
+            let winner = link.resolution.and_then(|decided| decided.winner);
+            if let Some(other) = winner.filter(|id| *id != replaced).and_then(|id| rows.resolved(id))
+                && is_open(&other, now)
+                && other.scope.project_key() == one.scope.project_key()
+                && other.statement.exact != one.statement.exact
+                && !is_same_fact(&one, &other)
+                && origin_of(other.id) != origin_of(one.id)
+                && !has_conflict(self.tx, one.id, other.id)
+            {
+                rivals.push(other.id);
+            }
+        }
+        for other in rivals {
+            self.open_conflict(one.id.max(other), one.id.min(other), [one.scope.project_key()].into());
+        }
+    }
+
     /// Merges as if both had been stored at one site. Every site picks the lower id as the survivor.
     fn merge_twin(&mut self, twin: &Memory, survivor: &Memory) {
         let is_decided = |memory: &Memory| self.get(RecordKey::Merge(memory.id)).is_some();

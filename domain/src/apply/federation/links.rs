@@ -5,6 +5,7 @@ use super::compare::disagreement;
 use super::records::Records;
 use crate::apply::links::{is_full, leads_to};
 use crate::apply::removal;
+use crate::base::format::FormatVersion;
 use crate::base::id::{LinkId, MemoryId, derived_uuid};
 use crate::base::kind::{Origin, Relationship};
 use crate::federation::{Record, RecordKey, Validity, Value};
@@ -81,6 +82,7 @@ impl Records<'_, '_> {
             let found = disagreement(&one, &other).or_else(|| disagreement(&other, &one));
             link.reason = found.unwrap_or_else(|| "changed at different sites; compare the two".to_owned());
         }
+        let winner = link.resolution.as_ref().and_then(|decided| decided.winner);
         match shown {
             Some(shown) if (shown.id, shown.source) == (link.id, link.source) => self.tx.change_link(&shown, *link),
             shown => {
@@ -90,6 +92,9 @@ impl Records<'_, '_> {
                     self.tx.insert_link(*link);
                 }
             }
+        }
+        if let Some(winner) = winner.filter(|_| self.tx.format >= FormatVersion::EIGHTH) {
+            self.oppose_successors(if winner == source { target } else { source }, winner);
         }
     }
 

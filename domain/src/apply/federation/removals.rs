@@ -13,6 +13,7 @@ use crate::base::time::Millis;
 use crate::federation::{Record, RecordKey, Revision, Sharing, Value};
 use crate::governance::erasure::record::{ErasureRecord, SelectorKind};
 use crate::graph::attributes::Provenance;
+use crate::graph::hidden::HiddenSpans;
 use crate::graph::memory::{Evidence, Memory, Version};
 use crate::graph::removal::{HiddenPassages, RemovalCause};
 use crate::query::erasure::contribution::without_peers_edit;
@@ -87,6 +88,35 @@ impl Records<'_, '_> {
             if turn.is_none_or(|turn| turn.scope.project_key() == passages.project_key) {
                 delete::hide(self.tx, passages);
             }
+        }
+    }
+
+    /// The same from format 8. The memories still have their evidence, because their tombstones follow.
+    pub(super) fn hide_spans(&mut self, peer: &str, deleted: &[MemoryId], all: &[HiddenSpans]) {
+        let sharing = Sharing::new(self.tx.rows().policy(), peer);
+        for id in deleted {
+            let Some(memory) = self.tx.rows().memory(*id) else {
+                continue;
+            };
+            let project = memory.scope.project_key();
+            if sharing.of_project(&project).receive {
+                delete::mark_sources(self.tx, &memory);
+                crate::apply::clear::mark(self.tx, ErasedId::of_statement(&project, memory.statement.exact));
+            }
+        }
+        for hidden in all {
+            let turn = self.tx.rows().live_or_trashed(|rows| rows.turn_row(hidden.turn));
+            if turn.is_none_or(|turn| sharing.of_project(&turn.scope.project_key()).receive) {
+                crate::apply::forget::hide(self.tx, hidden);
+            }
+        }
+        self.send_hidden_spans();
+    }
+
+    /// A turn's spans travel beside its record, so that is offered again.
+    pub(super) fn send_hidden_spans(&mut self) {
+        for turn in std::mem::take(&mut self.tx.removing.hidden) {
+            self.repeat_if(RecordKey::Turn(turn), |record| !record.is_deleted());
         }
     }
 

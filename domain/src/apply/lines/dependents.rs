@@ -108,7 +108,10 @@ fn after_restore(tx: &mut Transaction<'_>, id: MemoryId, deleted_at: Millis) {
     let mut spans = evidence_of(tx, &memory)
         .into_iter()
         .filter_map(|evidence| evidence.turn);
-    let has_deleted_clause = spans.any(|span| tx.rows().is_erased(ErasedId::of_deleted_source(span.turn)));
+    let has_deleted_clause = spans.any(|span| {
+        let rows = tx.rows();
+        rows.is_erased(ErasedId::of_deleted_source(span.turn)) || !rows.hidden_ranges(span.turn, 0).is_empty()
+    });
     let mut facts = LineFacts::of(&memory);
     if facts.sentence.is_some() && (has_deleted_clause || has_lost_sentence(tx, &memory)) {
         facts.shorten();

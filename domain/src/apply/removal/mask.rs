@@ -39,7 +39,7 @@ pub(super) fn apply(tx: &mut Transaction<'_>, erasures: u64, items: &[Difference
             Difference::Version(id, version) => {
                 replace(tx, TenantKey::Version(id, version.version), Row::Version(version))
             }
-            Difference::Put(..) | Difference::Remove(..) | Difference::Hide(_) => {}
+            Difference::Put(..) | Difference::Remove(..) | Difference::Hide(_) | Difference::HideSpans(_) => {}
         }
     }
     Ok(())

@@ -165,6 +165,7 @@ pub(super) fn evidence(tx: &mut Transaction<'_>, of: MemoryId, number: u32, mut 
         span.turn_index = turn.turn_index;
         crate::apply::delete::unmark_source(tx, of, turn.id);
         crate::apply::delete::unhide(tx, &memory, turn.id);
+        crate::apply::forget::show_evidence(tx, span);
         if !turn.memories.contains(&memory.id) && turn.memories.len() < Turn::MEMORIES_MAX {
             turn.memories.push(memory.id);
             tx.changed(Item::Turn(turn.id));

@@ -187,7 +187,9 @@ fn inverses(rows: TenantRows<'_>, difference: &Difference) -> Vec<Difference> {
             let present = rows.session(&name_key(&session.project), &session.session_id);
             return Vec::from_iter(present.map(|present| Difference::Put(Record::Session(present), None)));
         }
-        Difference::Put(..) | Difference::Version(..) | Difference::Hide(_) => return Vec::new(),
+        Difference::Put(..) | Difference::Version(..) | Difference::Hide(_) | Difference::HideSpans(_) => {
+            return Vec::new();
+        }
     };
     let mut all = vec![stored(rows, kind, id).unwrap_or(Difference::Remove(kind, id))];
     if let Difference::Remove(RemovedKind::Memory, _) = difference {
@@ -242,6 +244,7 @@ fn apply(tx: &mut Transaction<'_>, difference: Difference) {
             }
         }
         Difference::Hide(passages) => delete::hide(tx, &passages),
+        Difference::HideSpans(hidden) => crate::apply::forget::hide(tx, &hidden),
         Difference::Remove(RemovedKind::Link, id) => {
             if let Some(link) = tx.rows().link(LinkId::from_bytes(id.bytes())) {
                 super::link(tx, &link, false);

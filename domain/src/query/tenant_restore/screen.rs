@@ -254,6 +254,7 @@ impl Screen<'_> {
                 return true;
             }
             Difference::Hide(passages) => return !self.rows.was_erased(passages.turn),
+            Difference::HideSpans(hidden) => return !self.rows.was_erased(hidden.turn),
             Difference::Put(Record::Redirect(_), _) => return true,
             Difference::Remove(..) => return false,
         };

@@ -74,7 +74,7 @@ pub fn recurring_failures(source: Source<'_>, request: &Request) -> Vec<Recurrin
             return None;
         }
         let turn = listed[group.episode].turn.id;
-        let activity = ExplainedActivity::parse(&source.rows.turn(turn)?.text)?;
+        let activity = ExplainedActivity::parse(&crate::turns::read(source.rows, turn)?.text)?;
         let [command, error, explanation] = attempt::quote(&activity, group.position, group.is_explained)?;
         let is_new = quoted.insert((error.clone(), explanation.clone()));
         *count += usize::from(is_new);

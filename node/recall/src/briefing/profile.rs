@@ -15,7 +15,6 @@ use waggle_domain::graph::speaker;
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::curation::is_extracted;
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_language::deleted::without_deleted;
 use waggle_language::standing::{Score, Shown, by_subject, own_sentences};
 
 use super::quotes::{Quote, is_curated_turn};
@@ -181,7 +180,7 @@ impl Reader<'_> {
         let (source, request) = (self.source, self.request);
         match item {
             Item::Turn(id) => {
-                let turn = source.rows.turn(id);
+                let turn = crate::turns::read(source.rows, id);
                 let turn =
                     turn.filter(|turn| turn.scope.project_key() == self.project && self.is_users(&turn.author))?;
                 quote(source, request, turn, statement.range.clone()).map(ProfileLine::Quote)
@@ -313,7 +312,7 @@ pub(super) fn is_intact(rows: TenantRows<'_>, now: Millis, turn: &Turn, range: &
                 .filter_map(|evidence| evidence.turn)
                 .any(overlaps)
     };
-    without_deleted(rows, turn.clone()).is_some_and(|left| left.text.get(range.clone()) == turn.text.get(range.clone()))
+    crate::turns::read_parts(rows, turn.id, std::slice::from_ref(range)).is_some_and(|(_, intact)| !intact.is_empty())
         && !turn.memories.iter().filter_map(|id| rows.memory(*id)).any(is_revised)
 }
 

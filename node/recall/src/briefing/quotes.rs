@@ -50,7 +50,7 @@ pub fn quotable(source: Source<'_>, request: &Request) -> Vec<Quote> {
         let Item::Turn(id) = item else { return None };
         let indexed = source.index.read().turn(id)?;
         let sentences = super::memo::quotable_sentences(rows, indexed)?;
-        let turn = rows.turn(id)?;
+        let (turn, sentences) = crate::turns::read_parts(rows, id, &sentences)?;
         let is_local = rows.origin_site(RecordKey::Turn(id), &turn.author).is_none();
         is_local.then_some((turn, sentences))
     });

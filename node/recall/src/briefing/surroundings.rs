@@ -92,7 +92,7 @@ fn next_turn(rows: TenantRows<'_>, turn: &Turn) -> Option<Turn> {
     let (position, id) = rows
         .turns_from(&turn.scope.project_key(), &turn.scope.session_id, next, 1)
         .pop()?;
-    rows.turn(id).filter(|_| position == next)
+    crate::turns::read(rows, id).filter(|_| position == next)
 }
 
 /// Whether the reply promises to keep to what a user said, or is still to come.

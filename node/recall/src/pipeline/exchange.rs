@@ -2,11 +2,9 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
-use std::ops::Range;
 
 use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::Role;
-use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::curation::is_only_curated;
@@ -19,7 +17,7 @@ use super::episodes::episode;
 use super::request::{Context, Request};
 use super::result::TurnHit;
 
-/// Memories of one turn, and evidence records of one memory, that are examined.
+/// Memories of one turn that are examined.
 const PARTS_MAX: usize = 32;
 /// A longer turn is taken to say something without analysing it.
 const ANALYSED_BYTES_MAX: usize = 600;
@@ -101,7 +99,8 @@ pub(super) fn hit(cx: &Context<'_>, mut turn: Turn, superseded: bool) -> TurnHit
     let named = memories.iter().filter(|memory| cx.may_name(memory));
     let parts = &memories[..memories.len().min(PARTS_MAX)];
     // The index takes a suggestion for ended although it lives on in a rule.
-    let lives_on = |memory: &Memory| cx.rows.line(memory).continued_in().is_some() && !has_ended(cx, &turn, memory);
+    let lives_on =
+        |memory: &Memory| cx.rows.line(memory).continued_in().is_some() && !cx.ended().has_ended(&turn, memory);
     let superseded = (superseded && !parts.iter().any(lives_on)) || matching_part_ended(cx, &turn, parts);
     TurnHit {
         superseded: superseded || super::withdrawn::remove_or_mark(cx, &mut turn),
@@ -114,14 +113,14 @@ pub(super) fn hit(cx: &Context<'_>, mut turn: Turn, superseded: bool) -> TurnHit
 /// The other side of a hit. It need not match the query, so it is superseded if all its memories have ended.
 pub(super) fn context(cx: &Context<'_>, turn: Turn) -> TurnHit {
     let memories = memories(cx, &turn);
-    let has_ended = |memory: &Memory| has_ended(cx, &turn, memory);
+    let has_ended = |memory: &Memory| cx.ended().has_ended(&turn, memory);
     let superseded = !memories.is_empty() && memories.iter().all(has_ended);
     hit(cx, turn, superseded)
 }
 
 /// Whether the parts of a turn with the most query words were all extracted into memories that have ended.
 fn matching_part_ended(cx: &Context<'_>, turn: &Turn, memories: &[Memory]) -> bool {
-    let has_ended = |memory: &Memory| has_ended(cx, turn, memory);
+    let has_ended = |memory: &Memory| cx.ended().has_ended(turn, memory);
     if !memories.iter().any(has_ended) {
         return false;
     }
@@ -137,19 +136,11 @@ pub(super) fn memories(cx: &Context<'_>, turn: &Turn) -> Vec<Memory> {
 
 /// The terms of the part of a turn that a memory was extracted from.
 fn source_terms(cx: &Context<'_>, turn: &Turn, memory: &Memory) -> BTreeSet<String> {
-    let parts = source_ranges(cx, turn, memory).into_iter();
+    let parts = cx.ended().source_ranges(turn, memory).into_iter();
     parts
         .filter_map(|range| turn.text.get(range))
         .flat_map(word_terms)
         .collect()
-}
-
-/// The parts of a turn on which a memory rests.
-pub(super) fn source_ranges(cx: &Context<'_>, turn: &Turn, memory: &Memory) -> Vec<Range<usize>> {
-    let evidence = cx.rows.evidence_of(memory, PARTS_MAX);
-    let spans = evidence.into_iter().filter_map(|(_, evidence)| evidence.turn);
-    let own = spans.filter(|span| span.turn == turn.id);
-    own.map(|span| span.start as usize..span.end as usize).collect()
 }
 
 /// Whether somebody has reworded a rule that a turn stated. That may have changed its sense, or only its spelling.
@@ -161,13 +152,4 @@ pub fn was_corrected(rows: TenantRows<'_>, request: &Request, turn: &Turn) -> bo
     };
     let mut memories = turn.memories.iter().take(PARTS_MAX).filter_map(|id| rows.memory(*id));
     request.recorded_by().is_none() && memories.any(is_reworded)
-}
-
-/// Whether what a memory took from a turn no longer holds.
-pub(super) fn has_ended(cx: &Context<'_>, turn: &Turn, memory: &Memory) -> bool {
-    let continuation = cx.rows.line(memory).continuation();
-    let memory = continuation.as_ref().unwrap_or(memory);
-    // Notes are reworded all the time, which says nothing about the episodes that they cite.
-    let is_note = is_only_curated(memory) && CODING_CLIENTS.contains(&turn.scope.agent_id.as_str());
-    !is_note && memory.state_at(cx.request.at()) == State::Closed
 }

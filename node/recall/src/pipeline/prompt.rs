@@ -75,7 +75,7 @@ fn closeness(cx: &Context<'_>, hit: &Hit) -> f32 {
 /// keep a good keyword match far from full, and short words make a poor one look better.
 fn shares_subject(cx: &Context<'_>, item: Item) -> bool {
     let text = match item {
-        Item::Turn(id) => cx.rows.turn(id).map(|turn| turn.text),
+        Item::Turn(id) => cx.turn(id).map(|turn| turn.text),
         Item::Memory(id) => cx.rows.memory(id).map(|memory| memory.content),
     };
     let text = text.unwrap_or_default();

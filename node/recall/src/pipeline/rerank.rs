@@ -49,9 +49,11 @@ fn order(logits: &[f32], rank_weight: f32) -> Vec<usize> {
 /// What the model reads for a hit; the best reading counts. A short source turn stands for its memory, because it has the context.
 fn passages(rows: TenantRows<'_>, hit: &Hit, words: &[String]) -> Option<Vec<String>> {
     match hit.item {
-        Item::Turn(id) => rows.turn(id).map(|turn| readings(rows, &turn, words)),
+        Item::Turn(id) => {
+            Some(crate::turns::read(rows, id).map_or_else(|| vec![String::new()], |turn| readings(rows, &turn, words)))
+        }
         Item::Memory(id) => {
-            let source = hit.turns.first().and_then(|id| rows.turn(*id));
+            let source = hit.turns.first().and_then(|id| crate::turns::read(rows, *id));
             if let Some(turn) = source.filter(|turn| turn.text.split_whitespace().nth(EXCERPT_WORDS).is_none()) {
                 return Some(readings(rows, &turn, words));
             }
@@ -70,7 +72,7 @@ fn passages(rows: TenantRows<'_>, hit: &Hit, words: &[String]) -> Option<Vec<Str
 fn readings(rows: TenantRows<'_>, turn: &Turn, words: &[String]) -> Vec<String> {
     let index = turn.turn_index.checked_sub(1);
     let id = index.and_then(|index| rows.turn_at(&turn.scope.project_key(), &turn.scope.session_id, index));
-    let before = id.and_then(|id| rows.turn(id)).map(|turn| turn.text);
+    let before = id.and_then(|id| crate::turns::read(rows, id)).map(|turn| turn.text);
     let before = before.unwrap_or_default();
     let start = before.char_indices().nth_back(CONTEXT_CHARS - 1);
     let context = &before[start.map_or(0, |(at, _)| at)..];

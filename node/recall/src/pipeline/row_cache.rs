@@ -10,10 +10,10 @@ use waggle_domain::graph::episode::without_recalled;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::curation::is_extracted;
-use waggle_language::deleted::without_deleted;
 
 use super::request::Context;
 use super::stretch::Terms;
+use crate::turns::{self, Ended};
 
 /// Further rows of a type, and longer texts, are read again each time.
 const ROWS_MAX: usize = 256;
@@ -58,10 +58,17 @@ impl Context<'_> {
         }
     }
 
+    pub(super) fn ended(&self) -> Ended<'_> {
+        Ended {
+            rows: self.rows,
+            at: self.request.at(),
+        }
+    }
+
     /// Without the passages of deleted memories.
     pub(super) fn turn(&self, id: TurnId) -> Option<Turn> {
         let read = || {
-            let mut turn = without_deleted(self.rows, self.rows.turn(id)?)?;
+            let mut turn = turns::read(self.rows, id)?;
             turn.text.truncate(without_recalled(&turn.text).len());
             Some(turn)
         };

@@ -11,20 +11,31 @@ use waggle_domain::federation::{Action, Batch, RecordKey, Value};
 use waggle_domain::graph::removal::HiddenPassages;
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_language::deleted::hidden_passages;
+use waggle_federation::spans;
+use waggle_language::deleted::{hidden_passages, passages_for_earlier_site};
 use waggle_proto::log::decode_shipped;
 use waggle_proto::wire::federation;
+
+use crate::engine::Engine;
+use crate::rpc::forget::repetitions_of;
 
 /// Turns in one command.
 const HIDDEN_AT_ONCE: usize = 256;
 /// A search that a peer dates further ahead is noted once its time has come.
 const AHEAD_MAX: i64 = 300 * Millis::SECOND;
 
-pub(super) fn attach(rows: TenantRows<'_>, batch: &mut federation::Batch) {
+pub(super) fn attach(rows: TenantRows<'_>, peer_format: FormatVersion, batch: &mut federation::Batch) {
     batch.searched_at = rows.retention().unmarked_until().0;
     // Nothing was ever removed.
     if rows.removal_state().last_batch == 0 {
         return;
+    }
+    let takes_spans = peer_format >= FormatVersion::EIGHTH;
+    // The peer's own turn may have lost words here.
+    for echo in batch.echoes.iter().filter(|_| takes_spans) {
+        if let Some(RecordKey::Turn(id)) = RecordKey::from_bytes(&echo.key) {
+            batch.spans.extend(spans::pack(rows, id));
+        }
     }
     for shipped in batch
         .records
@@ -36,9 +47,13 @@ pub(super) fn attach(rows: TenantRows<'_>, batch: &mut federation::Batch) {
                 batch.deleted.extend(id.bytes())
             }
             (RecordKey::Turn(id), false) => {
-                let Some(hidden) = hidden_passages(rows, id) else {
-                    continue;
+                let hidden = if takes_spans {
+                    batch.spans.extend(spans::pack(rows, id));
+                    hidden_passages(rows, id)
+                } else {
+                    passages_for_earlier_site(rows, id)
                 };
+                let Some(hidden) = hidden else { continue };
                 let whole_turn = hidden.statements.is_empty().then_some(Fingerprint(0));
                 for statement in hidden.statements.into_iter().chain(whole_turn) {
                     batch
@@ -56,6 +71,7 @@ pub(super) struct Notices {
     searched_at: Millis,
     deleted: Vec<u8>,
     passages: Vec<u8>,
+    spans: Vec<u8>,
 }
 
 impl Notices {
@@ -64,12 +80,14 @@ impl Notices {
             searched_at: Millis(batch.searched_at),
             deleted: std::mem::take(&mut batch.deleted),
             passages: std::mem::take(&mut batch.passages),
+            spans: std::mem::take(&mut batch.spans),
         }
     }
 
     /// What to propose before the batch, while its deleted memories still have their evidence. A notice counts only for a
     /// record of the batch.
-    pub(super) fn actions(&self, rows: TenantRows<'_>, peer: &str, now: Millis, batch: &Batch) -> Vec<Action> {
+    pub(super) fn actions(&self, engine: &Engine, rows: TenantRows<'_>, peer: &str, batch: &Batch) -> Vec<Action> {
+        let now = engine.clock.wall();
         if rows.format() < FormatVersion::FIFTH {
             return Vec::new();
         }
@@ -100,8 +118,23 @@ impl Notices {
         let deleted = deleted
             .filter(|id| tombstones.remove(id))
             .filter_map(|id| rows.memory(id));
+        let mut deleted = Vec::from_iter(deleted);
+        let mut actions = Vec::new();
+        // The peer goes by the cluster's format, which a shard gets only with its next write.
+        if engine.require_format(FormatVersion::EIGHTH).is_ok() {
+            actions = self.hiding_spans(rows, &projects);
+            let deleted = std::mem::take(&mut deleted);
+            let replies = Vec::from_iter(deleted.iter().flat_map(|memory| repetitions_of(rows, memory)));
+            let parts = replies.chunks(HIDDEN_AT_ONCE);
+            actions.extend(parts.map(|some| Action::HideSpans(Vec::new(), some.to_vec())));
+            let ids = Vec::from_iter(deleted.iter().map(|memory| memory.id));
+            actions.extend((!ids.is_empty()).then(|| Action::HideSpans(ids, Vec::new())));
+        }
         // A name or a question asserts nothing.
-        for memory in deleted.filter(|memory| !matches!(memory.kind, Kind::Entity | Kind::Question)) {
+        for memory in deleted
+            .iter()
+            .filter(|memory| !matches!(memory.kind, Kind::Entity | Kind::Question))
+        {
             for span in rows
                 .evidence(memory.id, usize::MAX)
                 .into_iter()
@@ -123,10 +156,19 @@ impl Notices {
         let hidden: Vec<HiddenPassages> = hidden.into_values().collect();
         let is_news = self.searched_at > rows.peer_searched_at(peer) && self.searched_at <= now.plus(AHEAD_MAX);
         let search = is_news.then_some(Action::NoteSearch(self.searched_at));
-        hidden
-            .chunks(HIDDEN_AT_ONCE)
-            .map(|some| Action::Hide(some.to_vec()))
-            .chain(search)
-            .collect()
+        actions.extend(hidden.chunks(HIDDEN_AT_ONCE).map(|some| Action::Hide(some.to_vec())));
+        actions.extend(search);
+        actions
+    }
+
+    /// For the spans that are new, in turns that are here or among `arriving`.
+    fn hiding_spans(&self, rows: TenantRows<'_>, arriving: &BTreeMap<TurnId, String>) -> Vec<Action> {
+        let mut hidden = spans::unpack(&self.spans);
+        hidden.retain(|one| {
+            let is_known = arriving.contains_key(&one.turn) || rows.turn_row(one.turn).is_some();
+            is_known && rows.hidden_spans(one.turn).as_ref() != Some(one)
+        });
+        let parts = hidden.chunks(HIDDEN_AT_ONCE);
+        parts.map(|some| Action::HideSpans(Vec::new(), some.to_vec())).collect()
     }
 }

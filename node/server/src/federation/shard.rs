@@ -181,7 +181,7 @@ impl Feed<'_> {
                         if let Some(batch) = &mut response.batch {
                             batch.has_attributes = rows.format() >= FormatVersion::SIXTH;
                             batch.has_facts = rows.format() >= FormatVersion::SEVENTH;
-                            notices::attach(rows, batch);
+                            notices::attach(rows, FormatVersion(asked.format), batch);
                         }
                         response
                     }),
@@ -299,7 +299,7 @@ impl Feed<'_> {
             if !has_facts || rows.format() < FormatVersion::SEVENTH {
                 inherit_attributes(rows, &mut batch, is_peer_later);
             }
-            let mut actions = notices.actions(rows, peer, engine.clock.wall(), &batch);
+            let mut actions = notices.actions(engine, rows, peer, &batch);
             actions.push(Action::Merge(batch));
             actions
         });

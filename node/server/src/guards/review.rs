@@ -34,6 +34,7 @@ pub(crate) async fn decide(call: &Call, command: Command) -> Result<Command, Cal
         Command::ImportRecords(_) => call.viewer.is_privileged,
         Command::StoreMessages(_) | Command::RememberMessages(_) => true,
         Command::DeleteMemory { .. } | Command::UndoCuration(_) | Command::ChangeTurns(_) => !call.viewer.is_privileged,
+        Command::Forget(ref forget) => forget.deletes() && !call.viewer.is_privileged,
         _ => false,
     };
     if !is_concerned || !has_approvals(call).await? {
@@ -51,6 +52,12 @@ pub(crate) async fn decide(call: &Call, command: Command) -> Result<Command, Cal
                     None => Review::Required,
                 },
                 Command::DeleteMemory { id, .. } if is_foreign(id) => Review::Required,
+                Command::Forget(forget)
+                    if forget.memories.iter().any(is_foreign)
+                        || forget.turns.iter().any(|id| is_foreign_turn(&caller, rows, *id)) =>
+                {
+                    Review::Required
+                }
                 Command::UndoCuration(undo) if undo.memories.iter().any(is_foreign) => Review::Required,
                 Command::ChangeTurns(turns) => match &turns.change {
                     TurnChange::Delete(ids) if ids.iter().any(|id| is_foreign_turn(&caller, rows, *id)) => {

@@ -46,6 +46,13 @@ pub(crate) async fn authorize(call: &Call, command: &Command) -> Result<(), Call
             }
             Ok(())
         }
+        // It connects nothing, so its items may be of personal and other projects.
+        (Command::Forget(_), Permission::Items(items)) => {
+            for item in items {
+                authorize_items(call, vec![item], false).await?;
+            }
+            Ok(())
+        }
         (_, Permission::Items(items)) => {
             let joins = matches!(command, Command::StoreLink(_) | Command::Canonicalize(_));
             authorize_items(call, items, joins).await

@@ -140,10 +140,14 @@ fn preview(rows: TenantRows<'_>, id: u64, command: &Command, mut bytes_left: usi
         ..Preview::default()
     };
     let deleted = match command {
-        Command::DeleteMemory { id, .. } => rows.resolved(*id).map(|memory| ("delete", memory.content)),
-        _ => None,
+        Command::DeleteMemory { id, .. } => std::slice::from_ref(id),
+        Command::Forget(forget) => forget.memories.as_slice(),
+        _ => &[],
     };
-    for (name, value) in deleted.into_iter().chain(contents(command)) {
+    let deleted = deleted
+        .iter()
+        .filter_map(|id| Some(("delete", rows.resolved(*id)?.content)));
+    for (name, value) in deleted.chain(contents(command)) {
         let mut line = format!("{name}: {value}");
         if line.len() > bytes_left {
             line.truncate((0..=bytes_left).rfind(|at| line.is_char_boundary(*at)).unwrap_or(0));

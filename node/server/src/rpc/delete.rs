@@ -13,6 +13,14 @@ use crate::error::CallError;
 pub(super) async fn handle(engine: &Arc<Engine>, request: DeleteMemoryRequest) -> Result<DeleteMemoryReply, CallError> {
     let call = Call::new(engine, request.context)?;
     let id = wire::memory_id("node_id", &request.id)?;
+    if request.forgets {
+        let mut named = vec![id];
+        for other in &request.also {
+            named.push(wire::memory_id("also", other)?);
+        }
+        return Box::pin(super::forget::handle(&call, named)).await;
+    }
+    Box::pin(super::forget::hide_repetitions(&call, id)).await?;
     let written = call
         .propose_always(Command::DeleteMemory {
             tenant: call.tenant.clone(),
@@ -41,5 +49,6 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: DeleteMemoryRequest) -
         deleted_links,
         turns_kept,
         receipt,
+        forgotten: None,
     })
 }

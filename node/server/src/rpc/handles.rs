@@ -10,7 +10,6 @@ use waggle_domain::base::id::Item;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::graph::episode::without_recalled;
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_language::deleted::without_deleted;
 use waggle_language::passage::PassageFinder;
 use waggle_proto::wire::{self, ResolveHandlesReply, ResolveHandlesRequest};
 use waggle_recall::index::TenantIndex;
@@ -129,7 +128,7 @@ async fn recalled(call: &Call, project_key: String, handles: Vec<Handle>) -> Res
                     });
                 }
                 Item::Turn(id) => {
-                    let Some(turn) = rows.turn(id).and_then(|turn| without_deleted(rows, turn)) else {
+                    let Some(turn) = waggle_recall::turns::read(rows, id) else {
                         continue;
                     };
                     reply.ids.push(id.bytes().to_vec());

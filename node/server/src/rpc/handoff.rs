@@ -236,6 +236,15 @@ impl Handoff {
                 return Ok(());
             }
             let members = sequence.turns_of(pair);
+            // Before the extraction, so that a hook which tries again completes it.
+            if self.episodes
+                && Box::pin(super::forget::after_episode(&self.call, &members))
+                    .await?
+                    .is_forgotten
+            {
+                self.reply.records_erased += count(members.len());
+                continue;
+            }
             let read = extraction::extract_pair(&self.call, &self.scope, &members, self.episodes).await?;
             self.reply.logical_turns += u32::from(read.done);
             self.reply.memories_created += read.created;

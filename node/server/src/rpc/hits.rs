@@ -13,6 +13,7 @@ use waggle_proto::wire::{self, AnswerExplain, FusionHit, HitExplain, Interpretat
 use waggle_recall::episode::activity_of;
 use waggle_recall::index::Hit;
 use waggle_recall::pipeline::{Body, Entry, MemoryHit, Recall, Request, Thread, TurnHit, entries_within};
+use waggle_recall::turns::Ended;
 
 use super::views;
 use crate::engine::Engine;
@@ -99,15 +100,24 @@ impl View<'_> {
         let Body::Turn(hit, other) = &entry.body else {
             return Vec::new();
         };
+        let ended = Ended {
+            rows: self.rows,
+            at: self.request.at(),
+        };
+        // The memories' present state says nothing about what was known earlier.
+        let is_doubtful = |hit: &TurnHit| {
+            entry.possibly_outdated
+                || (!hit.superseded && self.request.known_at.is_none() && ended.is_in_part_of(&hit.turn))
+        };
         let own = wire::TurnHit {
-            possibly_outdated: entry.possibly_outdated,
+            possibly_outdated: is_doubtful(hit),
             explain: self.request.explain.then(|| explained(&entry.hit)),
             branch: activity_of(self.rows, &hit.turn).unwrap_or_default().branch,
             ..self.turn(hit, entry)
         };
         let other = other.as_ref().map(|other| wire::TurnHit {
             context: true,
-            possibly_outdated: entry.possibly_outdated,
+            possibly_outdated: is_doubtful(other),
             ..self.turn(other, entry)
         });
         [own].into_iter().chain(other).collect()
@@ -167,7 +177,10 @@ impl View<'_> {
 
     /// A single line that is shown whole has its introduction with it.
     fn shows_pasted(&self, hit: &TurnHit) -> bool {
-        let whole = hit.truncated.then(|| self.rows.turn(hit.turn.id)).flatten();
+        let whole = hit
+            .truncated
+            .then(|| waggle_recall::turns::read(self.rows, hit.turn.id))
+            .flatten();
         let message = &whole.as_ref().unwrap_or(&hit.turn).text;
         message.contains('\n') && shows_pasted(message, &hit.turn.text)
     }

@@ -115,7 +115,15 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
     let Outcome::Remembered(remembered) = written.outcome else {
         return Err(CallError::halted("observe", &"the outcome is of another command"));
     };
+    let mut followed = super::forget::Followed::default();
+    if call.is_agent {
+        let compared = Box::pin(super::forget::after_chat(&call, &remembered.turns)).await;
+        followed = compared.map_err(CallError::after_a_part)?;
+    }
     let mut reply = answer(&call, *remembered).await?;
+    // A retry finds its turns gone.
+    reply.is_forgotten = followed.is_forgotten || (call.is_agent && reply.pair_id.is_empty());
+    reply.has_hidden_words = followed.has_hidden_words;
     if over_limit {
         reply.extraction_errors.push("extraction_limit".to_owned());
     }
@@ -186,7 +194,7 @@ async fn answer(call: &Call, remembered: Remembered) -> Result<ObserveReply, Cal
     let possibly_outdated = super::store_memory::supersede::possibly_outdated(call, &remembered.memories, None).await;
     call.read(move |engine, rows| {
         let now = engine.now(rows);
-        let first = remembered.turns.first().and_then(|id| rows.turn(*id));
+        let first = remembered.turns.first().and_then(|id| rows.turn_row(*id));
         let scope_note = match &first {
             Some(turn) if remembered.first_use_of_project => views::scope_note(rows, &turn.scope.project),
             _ => String::new(),
@@ -206,6 +214,7 @@ async fn answer(call: &Call, remembered: Remembered) -> Result<ObserveReply, Cal
             secrets_left_out: 0,
             possibly_outdated,
             scope_note,
+            ..ObserveReply::default()
         })
     })
     .await

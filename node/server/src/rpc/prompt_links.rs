@@ -77,7 +77,7 @@ struct Prompt {
 
 impl Prompt {
     fn read(rows: TenantRows<'_>, id: TurnId) -> Option<Self> {
-        let turn = rows.turn(id)?;
+        let turn = waggle_recall::turns::read(rows, id)?;
         let own = typed(&turn.text);
         let mut prompt = Self {
             sentences: sentences(&turn.text),
@@ -185,7 +185,7 @@ pub(super) async fn after_episode(call: &Call, scope: &Scope, members: &[TurnId]
 }
 
 /// When an episode ran, by the server's clock.
-fn period_of(turns: &[Turn]) -> Option<Range<Millis>> {
+pub(super) fn period_of(turns: &[Turn]) -> Option<Range<Millis>> {
     let last = turns.last()?;
     // A turn that arrives before its own time shows how far its laptop's clock is ahead.
     let ahead = (last.observed_at.0 - last.recorded_at.0).max(0);

@@ -16,9 +16,9 @@ use waggle_domain::graph::memory::{Evidence, TurnSpan};
 use waggle_domain::graph::transcript::storage::Codec;
 use waggle_domain::graph::transcript::{Turn, settings};
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_language::deleted::without_deleted;
 use waggle_language::quotation::shows_pasted;
 use waggle_proto::wire::{self, ReplayEntry, ReplayReply, ReplayRequest, ReplaySpan};
+use waggle_recall::turns::{self, Ended};
 use waggle_store::Fault;
 
 use crate::call::Call;
@@ -39,7 +39,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ReplayRequest) -> Resu
     let call = Call::new(engine, request.context)?;
     let start = wire::memory_id("memory_id", &request.memory_id)?;
     let mut page = Page {
-        hides_deleted: request.around > 0,
+        hides_deleted: request.around > 0 || request.is_recall || call.is_agent,
         full: request.full || request.around > 0,
         entry_bytes_max: usize::try_from(request.entry_bytes_max)
             .unwrap_or(PAGE_BYTES_MAX)
@@ -253,7 +253,7 @@ impl Walk {
 
 /// What part of the walk is asked for, and how.
 struct Page {
-    /// Reading around a hit is part of recall, which leaves out the passages of deleted memories.
+    /// Reading around a hit, and a model's replay, are part of recall, which leaves out the passages of deleted memories.
     hides_deleted: bool,
     full: bool,
     entry_bytes_max: usize,
@@ -335,9 +335,9 @@ impl Page {
             turn = whole;
         }
         if self.hides_deleted {
-            turn.text = without_deleted(rows, turn.clone())
-                .map(|rest| rest.text)
-                .unwrap_or_default();
+            turn = turns::blanked(rows, turn);
+            let at = source.engine.now(rows);
+            entry.superseded = Ended { rows, at }.is_in(&turn);
         }
         entry.pasted =
             self.full && turn.role == Role::User && turn.text.contains('\n') && shows_pasted(&turn.text, &turn.text);

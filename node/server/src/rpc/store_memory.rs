@@ -4,6 +4,7 @@ mod copy;
 mod input;
 mod relocate;
 mod reply;
+mod rivals;
 pub(super) mod supersede;
 
 use std::sync::Arc;
@@ -51,7 +52,7 @@ pub(super) async fn handle(
     // Build the memory.
     let (vector, compared) = passages::for_write(&call, &request.label, &request.content).await;
     let mut meaning = Meaning::new(&request.label, &request.content, &compared);
-    let replaced = supersede::checked(&call, &scope, &request.supersedes, &mut meaning).await?;
+    let replaced = supersede::checked(&call, &scope, &request.supersedes, request.refuses_rivals, &mut meaning).await?;
     let (given, attributes) = input::take_memory(&call, &scope, kind, &mut request).await?;
     let mut memory = plan::given(given, &call.principal.0, now, vector);
     let continued = copy::prepare_if_asked(&call, &scope, &request, &mut memory).await?;
@@ -83,15 +84,33 @@ pub(super) async fn handle(
 
     // Write it, and close what it replaces.
     let predecessors = [replaced.as_slice(), continued.as_slice()].concat();
+    let mut turn_to_replace = None;
+    if let Some(new) = memories
+        .first()
+        .filter(|_| request.refuses_rivals && !replaced.is_empty())
+    {
+        turn_to_replace = Some(rivals::wait_for_turn(&call, &scope).await);
+        let rivals = Box::pin(rivals::find(&call, &replaced, &new.statement)).await?;
+        if !rivals.is_empty() {
+            return Ok(StoreMemoryReply {
+                rivals,
+                ..StoreMemoryReply::default()
+            });
+        }
+    }
     let remembered = propose(&call, &scope, turns, memories, &predecessors).await?;
+    drop(turn_to_replace);
     let stored_id = remembered.memories.first().map(|stored| stored.id);
     let superseded = match stored_id {
         Some(id) => supersede::close(&call, id, replaced.clone()).await?,
         None => Vec::new(),
     };
     let possibly_outdated = supersede::possibly_outdated(&call, &remembered.memories, neighbours).await;
+    let mut has_hidden_words = false;
     if let Some(id) = stored_id.filter(|_| call.is_agent) {
         Box::pin(prompt_links::after_rule(&call, &scope, id, now)).await;
+        let hidden = Box::pin(super::forget::after_note(&call, &scope.project, id)).await;
+        has_hidden_words = hidden.map_err(CallError::after_a_part)?;
     }
 
     // Tell the writer.
@@ -102,6 +121,7 @@ pub(super) async fn handle(
         superseded,
         near,
         possibly_outdated,
+        has_hidden_words,
         nearest: Some(lines::Neighbours::default()),
     };
     if request.lists_nearest && (attributes.is_binding(kind) || call.is_agent) {

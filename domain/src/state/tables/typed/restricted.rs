@@ -220,6 +220,7 @@ impl<'a> Restricted<'a> {
             }
             // These IDs tell recall how much of a turn to leave out. The trash itself stays hidden.
             TenantKey::Removal(RemovalKey::Dependent(source, _)) => self.all.is_erased(*source),
+            TenantKey::Removal(RemovalKey::Hidden(_)) => true,
             TenantKey::Held(id) if self.hides_restricted => {
                 !has_rules
                     && self

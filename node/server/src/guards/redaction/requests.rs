@@ -131,6 +131,7 @@ impl Redactable for wire::StoreMemoryRequest {
             copy_of: _,
             copied_version: _,
             moves: _,
+            refuses_rivals: _,
         } = self;
         redact_attributes(pass, namespace, attributes.as_mut())?;
         pass.text(namespace, "label", label)?;

@@ -15,7 +15,6 @@ use waggle_domain::query::erasure::select::Cursor;
 use waggle_domain::state::curation::TAG;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::redaction::Pass;
-use waggle_language::deleted::deleted_spans;
 use waggle_language::extract::mask_own_output;
 use waggle_language::extract::secrets::masked;
 use waggle_proto::wire::curation_request::{Pending, Read};
@@ -235,10 +234,11 @@ fn assistants_at_end(turns: &[Turn]) -> usize {
 
 /// A turn without its secrets, our own output, and the statements that were deleted.
 fn shown(rows: TenantRows<'_>, turn: &Turn) -> Result<curation_reply::Turn, CallError> {
-    let mut bytes = mask_own_output(&turn.text).as_bytes().to_vec();
-    for (start, end) in deleted_spans(rows, turn) {
-        bytes.get_mut(start..end).unwrap_or_default().fill(b' ');
-    }
+    // Blanks could break the marks around our own output, so both are found in the whole text.
+    let masked = mask_own_output(&turn.text);
+    let rest = waggle_recall::turns::blanked(rows, turn.clone()).text;
+    let kept = |(masked, left): (u8, u8)| if left == b' ' { left } else { masked };
+    let bytes = Vec::from_iter(masked.bytes().zip(rest.bytes()).map(kept));
     Ok(curation_reply::Turn {
         turn_index: turn.turn_index,
         role: turn.role.number().into(),

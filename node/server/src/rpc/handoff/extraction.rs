@@ -90,6 +90,7 @@ fn next_turns(rows: TenantRows<'_>, members: &[TurnId]) -> (Vec<Turn>, usize) {
             continue;
         }
         let Some(turn) = rows.turn(*id) else { continue };
+        let turn = waggle_recall::turns::blanked(rows, turn);
         let bytes = if turn.role == Role::User {
             &mut user_bytes
         } else {

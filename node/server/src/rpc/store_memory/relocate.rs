@@ -99,6 +99,10 @@ pub(super) async fn handle(
         return Err(CallError::invalid("project", why));
     }
 
+    for id in plan.originals.iter().filter(|_| !plan.is_exposed) {
+        let hidden = Box::pin(crate::rpc::forget::hide_repetitions(call, *id)).await;
+        hidden.map_err(CallError::after_a_part)?;
+    }
     for command in removals(call, &plan, version) {
         let removed = call.without_request().propose_always(command).await;
         removed.map_err(CallError::after_a_part)?;

@@ -23,6 +23,7 @@ pub(super) struct CommittedWrite {
     /// Similar memories, from before the write.
     pub(super) near: Vec<Near>,
     pub(super) possibly_outdated: Vec<PossibleDuplicate>,
+    pub(super) has_hidden_words: bool,
     /// `None` if the search for them failed.
     pub(super) nearest: Option<lines::Neighbours>,
 }
@@ -88,6 +89,8 @@ impl CommittedWrite {
             conflicts: views::links(rows, &remembered.conflicts),
             possible_duplicates,
             scope_note,
+            rivals: Vec::new(),
+            has_hidden_words: self.has_hidden_words,
         }
     }
 

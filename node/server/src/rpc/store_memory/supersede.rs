@@ -35,6 +35,7 @@ pub(super) async fn checked(
     call: &Call,
     scope: &Scope,
     given: &[Vec<u8>],
+    finds_rivals: bool,
     meaning: &mut Meaning,
 ) -> Result<Vec<MemoryId>, CallError> {
     if given.is_empty() {
@@ -72,6 +73,7 @@ pub(super) async fn checked(
             let memory = match (rows.resolved(id).filter(is_here), turn()) {
                 (None, None) => return Err(elsewhere(rows, &access, id)),
                 (None, Some(turn)) => match stated_in(rows, &turn, &meaning) {
+                    Some(rule) if rule.superseded_by.is_some() && !(finds_rivals && is_here(&rule)) => None,
                     Some(rule) if !is_here(&rule) => return Err(elsewhere(rows, &access, rule.id)),
                     rule => rule,
                 },
@@ -112,10 +114,9 @@ fn stated_in(rows: TenantRows<'_>, turn: &Turn, meaning: &Meaning) -> Option<Mem
     };
     let memories = turn.memories.iter().filter_map(|id| rows.resolved(*id));
     let memories = memories.map(|memory| rows.line(&memory).continuation().unwrap_or(memory));
-    let nearest = memories
+    memories
         .filter(|memory| memory.kind == Kind::Decision || memory.attributes().is_binding(memory.kind))
-        .max_by(|a, b| nearness(a).total_cmp(&nearness(b)));
-    nearest.filter(|memory| memory.superseded_by.is_none())
+        .max_by(|a, b| nearness(a).total_cmp(&nearness(b)))
 }
 
 /// An agent may have read a retired rule in an old conversation. It brings one back only by naming it, or what replaced it.

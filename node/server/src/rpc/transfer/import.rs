@@ -120,7 +120,8 @@ impl Import {
     }
 
     fn new(call: Call, head: ImportHead) -> Result<Self, CallError> {
-        let reader = Reader::new(&head, &call.principal, &call.viewer)?;
+        let format = call.engine.placement.load().format;
+        let reader = Reader::new(&head, &call.principal, &call.viewer, format)?;
         Ok(Self {
             batch: Batch::default(),
             tried: Vec::new(),

@@ -264,11 +264,18 @@ impl Page<'_> {
                 self.rows.turns_after(last.map(|one| one.id).or(after), TURNS_AT_ONCE)
             })),
         };
-        let add = |turn: Turn, reply: &mut ListReply| {
+        let add = |mut turn: Turn, reply: &mut ListReply| {
             if !self.scoped.is_of(&turn.scope) || !self.is_by(&turn.author.0) {
                 return None;
             }
             let bytes = turn.text.len();
+            if self.request.hides_deleted {
+                turn = waggle_recall::turns::blanked(self.rows, turn);
+            }
+            // Its reader expects a text.
+            if turn.text.is_empty() {
+                turn.text = " ".repeat(bytes);
+            }
             reply.turns.push(stored(turn));
             Some(bytes)
         };

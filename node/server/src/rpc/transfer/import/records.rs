@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{ErasedId, MemoryId, Principal};
 use waggle_domain::base::owner::{end_user_prefix, person_of};
 use waggle_domain::base::scope::{Scope, name_key};
@@ -22,7 +23,7 @@ use waggle_domain::state::import::{ImportStrategy, RecordKind, overwrites_newer}
 use waggle_domain::state::outcome::Rejection;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::redaction::{ImportRedactor, Pass};
-use waggle_language::deleted::mark_for_import;
+use waggle_language::deleted::keep_for_import;
 use waggle_proto::log::{decode_record, encode_record};
 use waggle_proto::wire::import_head::Strategy;
 use waggle_proto::wire::{ImportHead, RenamedMemory};
@@ -57,6 +58,8 @@ pub(super) struct Reader {
     /// The importer has chosen that everything applies to every repository.
     is_for_all: bool,
     is_per_user: bool,
+    /// The cluster's. A shard has it only from its first write on.
+    format: FormatVersion,
 }
 
 /// Records with their sizes.
@@ -68,7 +71,12 @@ pub(super) struct Read {
 }
 
 impl Reader {
-    pub(super) fn new(head: &ImportHead, importer: &Principal, viewer: &Arc<Viewer>) -> Result<Self, CallError> {
+    pub(super) fn new(
+        head: &ImportHead,
+        importer: &Principal,
+        viewer: &Arc<Viewer>,
+        format: FormatVersion,
+    ) -> Result<Self, CallError> {
         if let Some(project) = &head.project
             && (project.len() > Scope::FIELD_BYTES_MAX || project.contains('\0'))
         {
@@ -107,6 +115,7 @@ impl Reader {
             undelete: head.undelete.then(Mutex::default),
             importer: Arc::clone(viewer),
             is_per_user: head.per_user,
+            format,
             is_for_all: head.project.as_deref() == Some(""),
         })
     }
@@ -188,7 +197,7 @@ impl Reader {
                 check(&record).map_err(|rejection| named(&record, rejection))?;
             }
             if let Record::Turn(turn, _) = &mut record {
-                mark_for_import(turn, &deleted_sources);
+                keep_for_import(self.format, turn, &deleted_sources, pass.masked() == masked);
             }
             for record in self.finished(rows, record)? {
                 let bytes = encode_record(&record).len();

@@ -1,0 +1,96 @@
+//! How hidden passages travel in files, and to sites of earlier formats.
+
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::{ErasedId, TurnId};
+use waggle_domain::base::kind::Role;
+use waggle_domain::graph::deleted_source::DeletedSource;
+use waggle_domain::graph::hidden::HiddenSpans;
+use waggle_domain::graph::removal::HiddenPassages;
+use waggle_domain::graph::transcript::Turn;
+use waggle_domain::state::tables::typed::TenantRows;
+
+use super::until_format_7::{all_deleted_passages, hidden_passages, passages};
+
+/// Lets a turn of an export say what recall leaves out of it.
+pub fn mark_for_export(rows: TenantRows<'_>, turn: &mut Turn) {
+    let stored = rows.hidden_ranges(turn.id, turn.text.len()).into_iter();
+    let mut sources = Vec::from_iter(stored.map(|range| source_at((range.start, range.end))));
+    if rows.is_erased(ErasedId::of_deleted_source(turn.id)) {
+        match all_deleted_passages(rows, turn) {
+            Some(found) => sources.extend(found.into_iter().map(|(span, _)| source_at(span))),
+            None => sources = vec![DeletedSource::WholeTurn],
+        }
+    } else if sources.is_empty() {
+        return;
+    } else {
+        sources.push(DeletedSource::Stored);
+    }
+    DeletedSource::attach(turn, &sources);
+}
+
+/// Names the statements of a file's deleted passages, once the turn has the author and text that it will be stored with. If a
+/// passage is not found, as after a redaction before it, the whole turn is left out.
+pub fn mark_for_import(turn: &mut Turn, in_file: &[DeletedSource]) {
+    if in_file.is_empty() {
+        return;
+    }
+    let mut in_file = in_file.to_vec();
+    in_file.retain(|source| *source != DeletedSource::Stored);
+    let mut found = passages(turn);
+    found.retain(|(span, _)| in_file.contains(&source_at(*span)));
+    let is_found = |source: &DeletedSource| found.iter().any(|(span, _)| source_at(*span) == *source);
+    let sources = if in_file.iter().all(is_found) {
+        found
+            .iter()
+            .map(|(_, exact)| DeletedSource::Statement(*exact))
+            .collect()
+    } else {
+        vec![DeletedSource::WholeTurn]
+    };
+    DeletedSource::attach(turn, &sources);
+}
+
+/// As [`mark_for_import`], but it keeps the ranges that format 8 stored. `is_unchanged` is false after a redaction.
+#[doc(hidden)]
+pub fn keep_for_import(format: FormatVersion, turn: &mut Turn, in_file: &[DeletedSource], is_unchanged: bool) {
+    if format < FormatVersion::EIGHTH || !in_file.contains(&DeletedSource::Stored) {
+        return mark_for_import(turn, in_file);
+    }
+    let whole = [DeletedSource::WholeTurn, DeletedSource::Stored];
+    DeletedSource::attach(turn, if is_unchanged { in_file } else { &whole });
+}
+
+/// What a site before format 8 needs. It knows only statements, and hides all of a turn for any other span.
+#[doc(hidden)]
+pub fn passages_for_earlier_site(rows: TenantRows<'_>, id: TurnId) -> Option<HiddenPassages> {
+    let earlier = hidden_passages(rows, id);
+    let Some(turn) = rows.hidden_spans(id).and_then(|_| rows.turn(id)) else {
+        return earlier;
+    };
+    let ranges = rows.hidden_ranges(id, turn.text.len());
+    if ranges.is_empty() {
+        return earlier;
+    }
+    let found = passages(&turn);
+    let mut statements = Vec::new();
+    for range in &ranges {
+        let passage = found.iter().find(|(span, _)| *span == (range.start, range.end));
+        // The receiver bars the statement from the whole project, as this site has.
+        let exact = passage.map(|(_, exact)| *exact);
+        statements
+            .extend(exact.filter(|exact| rows.is_erased(ErasedId::of_statement(&turn.scope.project_key(), *exact))));
+    }
+    // The receiver hides a repetition by itself, and would never show a whole turn again.
+    let is_of_memories = |hidden: HiddenSpans| hidden.spans.iter().all(|span| span.memory.is_some());
+    if turn.role == Role::Assistant && statements.is_empty() && rows.hidden_spans(id).is_some_and(is_of_memories) {
+        return earlier;
+    }
+    if earlier.is_some() || statements.len() < ranges.len() {
+        statements.clear();
+    }
+    Some(HiddenPassages::new(turn.scope.project_key(), id, statements))
+}
+
+const fn source_at((start, end): (usize, usize)) -> DeletedSource {
+    DeletedSource::Span(start as u32, end as u32)
+}
