@@ -36,7 +36,7 @@ impl Operation for DeleteNode {
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let also = self.also.map(|list| list.0).unwrap_or_default();
-        let forgets = cx.surface == Surface::Agent && cx.active_format().await? >= FormatVersion::EIGHTH;
+        let forgets = cx.surface == Surface::Agent && has_format_8(cx).await;
         if !also.is_empty() && !forgets {
             cx.require_format(FormatVersion::EIGHTH).await?;
             let what = "field 'also' is only for /mcp/agent; delete each memory with a call of its own";
@@ -70,6 +70,16 @@ impl Operation for DeleteNode {
             receipt: reply.receipt,
         }))
     }
+}
+
+/// A deletion must work while the meta shard does not answer.
+async fn has_format_8(cx: &Context<'_>) -> bool {
+    let known = cx.app.cluster.known_placement();
+    known.is_some_and(|placement| placement.format >= FormatVersion::EIGHTH.0)
+        || cx
+            .active_format()
+            .await
+            .is_ok_and(|format| format >= FormatVersion::EIGHTH)
 }
 
 /// Before format 8, a turn goes alone.
