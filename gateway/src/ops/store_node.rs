@@ -11,7 +11,7 @@ const NOTHING_SUPERSEDED: &str =
 const PLACEHOLDER: &str = "[REDACTED:";
 const MASKED: &str = "redacted: a part of the text, such as a credential, was masked before it was stored";
 const WORDS_HIDDEN: &str = "words_hidden: a conversation that more people read said the same, so those sentences are hidden \
-                            there, and what was extracted from them is in the trash";
+                            there. Search for them, and delete any shared memory that still has them";
 const BY_KEYWORDS: &str =
     "nearest_by_keywords: a vector was missing, so keywords were compared; search for what this may replace";
 const NOT_COMPARED: &str =
