@@ -84,12 +84,12 @@ pub(super) async fn handle(
 
     // Write it, and close what it replaces.
     let predecessors = [replaced.as_slice(), continued.as_slice()].concat();
-    let mut turn_to_replace = None;
+    let mut project_lock = None;
     if let Some(new) = memories
         .first()
         .filter(|_| request.refuses_rivals && !replaced.is_empty())
     {
-        turn_to_replace = Some(rivals::wait_for_turn(&call, &scope).await);
+        project_lock = Some(rivals::lock_project(&call, &scope).await);
         let rivals = Box::pin(rivals::find(&call, &replaced, &new.statement)).await?;
         if !rivals.is_empty() {
             return Ok(StoreMemoryReply {
@@ -99,7 +99,7 @@ pub(super) async fn handle(
         }
     }
     let remembered = propose(&call, &scope, turns, memories, &predecessors).await?;
-    drop(turn_to_replace);
+    drop(project_lock);
     let stored_id = remembered.memories.first().map(|stored| stored.id);
     let superseded = match stored_id {
         Some(id) => supersede::close(&call, id, replaced.clone()).await?,

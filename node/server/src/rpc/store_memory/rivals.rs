@@ -25,7 +25,7 @@ type ProjectLock = tokio::sync::Mutex<()>;
 static LOCKS: Mutex<BTreeMap<(TenantId, String), Weak<ProjectLock>>> = Mutex::new(BTreeMap::new());
 
 /// Only the leader proposes, so its lock makes the check and the write one step.
-pub(super) async fn wait_for_turn(call: &Call, scope: &Scope) -> OwnedMutexGuard<()> {
+pub(super) async fn lock_project(call: &Call, scope: &Scope) -> OwnedMutexGuard<()> {
     let lock = {
         let mut locks = LOCKS.lock();
         locks.retain(|_, lock| lock.strong_count() > 0);
