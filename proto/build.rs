@@ -49,7 +49,19 @@ fn main() -> io::Result<()> {
         ] {
             builder = builder.message_attribute(format!(".waggle.wire.v1.{message}"), "#[derive(Eq, Hash)]");
         }
-        for message in ["Forgotten", "Membership", "MembersChange", "ProjectEntry"] {
+        for message in [
+            "DocumentSource",
+            "Forgotten",
+            "ImportPagesReply",
+            "ImportPagesRequest",
+            "ListSourcesReply",
+            "ListSourcesRequest",
+            "Membership",
+            "MembersChange",
+            "ProjectEntry",
+            "RemovePagesReply",
+            "RemovePagesRequest",
+        ] {
             builder = builder.type_attribute(format!(".waggle.wire.v1.{message}"), "#[doc(hidden)]");
         }
         builder

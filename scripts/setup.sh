@@ -47,6 +47,8 @@ if [ -n "$with_tests" ]; then
     need npm npm
     need curl curl
     need shellcheck shellcheck
+    need pandoc pandoc
+    need pdftotext poppler-utils
     PATH=$PATH:/usr/sbin need nginx nginx-light
 fi
 if [ "${1:-}" = --deploy ]; then
@@ -94,7 +96,7 @@ if [ -n "$lacks_apple_tools" ]; then
 fi
 if [ ${#packages[@]} -gt 0 ]; then
     if [ "$(uname -s)" = Darwin ]; then
-        say "Install what is missing, then run this again:  brew install $(renamed 's/^python3.*/python/; s/^npm$/node/')"
+        say "Install what is missing, then run this again:  brew install $(renamed 's/^python3.*/python/; s/^npm$/node/; s/^poppler-utils$/poppler/')"
         exit 1
     elif ! command -v apt-get > /dev/null && command -v dnf > /dev/null; then
         names=$(renamed 's/^g\+\+$/gcc-c++/; s/^libclang-dev$/clang-devel/; s/^python3.*/python3/; s/^shellcheck$/ShellCheck/')

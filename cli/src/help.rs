@@ -11,7 +11,7 @@ const GROUPS: [(&str, &str); 7] = [
     ),
     (
         "Work with memory",
-        "memory page curate replay transcript import export ingest-transcript-handoff",
+        "memory page curate replay transcript import source export ingest-transcript-handoff",
     ),
     ("Exchange files", "push pull share abhi"),
     (

@@ -35,6 +35,10 @@ pub enum TeamCommand {
     /// Create, list, rotate and revoke API keys.
     #[command(subcommand)]
     Key(key::Verb),
+    /// List and remove the sources of a project's documents.
+    #[doc(hidden)]
+    #[command(subcommand)]
+    Source(source::Verb),
 }
 
 impl TeamCommand {
@@ -46,6 +50,7 @@ impl TeamCommand {
             Self::Erase(args) => erase::run(&args),
             Self::Audience(verb) => audience::run(&verb),
             Self::Key(verb) => key::run(verb),
+            Self::Source(verb) => source::run(&verb),
         };
         outcome.map_or_else(|error| failure::report(&error), |()| ExitCode::SUCCESS)
     }

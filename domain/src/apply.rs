@@ -34,6 +34,7 @@ mod removal;
 mod requests;
 mod resolve;
 pub mod restore;
+mod sections;
 mod sign_in;
 mod split;
 mod tenant;
@@ -210,6 +211,7 @@ fn execute(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry, effects: &mut E
         Command::DeleteTenant(id) => tenant::delete(tables, id),
         Command::CreateKey(key) => people::create_key(tables, key, &KeyOwner::New(PersonKind::Unclaimed), now),
         Command::Forget(c) => on(&c.tenant, &|tx| forget::apply(tx, c)),
+        Command::ChangeSections(c) => on(&c.remember.tenant, &|tx| sections::apply(tx, c)),
         Command::Recovery(c) => on(&c.tenant, &|tx| removal::apply_step(tx, &c.step)),
         Command::ChangeSignIn(c) => sign_in::apply(tables, c, now),
         Command::ChangePeople(c) => people::apply(tables, c, now),

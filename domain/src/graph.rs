@@ -12,5 +12,7 @@ pub mod memory;
 pub mod metadata;
 pub mod record;
 pub mod removal;
+#[doc(hidden)]
+pub mod section;
 pub mod speaker;
 pub mod transcript;

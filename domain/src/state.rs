@@ -15,4 +15,6 @@ pub mod moving;
 pub mod outcome;
 pub mod recovery;
 pub(crate) mod retries;
+#[doc(hidden)]
+pub mod sections;
 pub mod tables;

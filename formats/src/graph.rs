@@ -93,6 +93,16 @@ impl Graph {
         Ok(graph)
     }
 
+    /// Adds the graph of another project.
+    #[doc(hidden)]
+    pub fn join(&mut self, other: Self) -> Result<(), TooManyRecords> {
+        self.memories.extend(other.memories);
+        self.links.extend(other.links);
+        self.links_of.extend(other.links_of);
+        self.redirects.extend(other.redirects);
+        self.check_bounds()
+    }
+
     fn check_bounds(&self) -> Result<(), TooManyRecords> {
         let counts = [
             ("memories", self.memories.len(), Self::MEMORIES_MAX),

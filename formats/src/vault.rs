@@ -13,6 +13,8 @@ mod base;
 mod body;
 mod changes;
 mod document;
+#[doc(hidden)]
+pub mod documents;
 mod fields;
 mod freeform;
 mod freeform_fields;
@@ -33,6 +35,8 @@ pub use archive::{ArchiveError, ArchiveLimits, Packer, belongs, is_zip_of_notes,
 pub use document::{SECTION_BYTES_MAX, document_path, original_path};
 pub use freeform::NoteOptions;
 pub use import::Importer;
+#[doc(hidden)]
+pub use import::Reach;
 pub use parts::{RULES_FOR, is_rule_file};
 pub use plan::{
     Change, Conflict, ConflictReason, EvidenceClaim, MemoryRef, Plan, StoreLink, StoreMemory, StubNote, UpdateMemory,

@@ -8,6 +8,7 @@ mod any_file;
 mod backup;
 mod bundle;
 mod containers;
+mod documents;
 mod episodes;
 mod foreign;
 mod generate;

@@ -5,6 +5,7 @@
 
 pub(crate) mod convert;
 pub(crate) mod description;
+pub(crate) mod documents;
 pub(crate) mod export;
 pub(crate) mod import;
 pub(crate) mod pages;
@@ -14,6 +15,7 @@ pub(crate) mod source;
 pub(crate) mod uploads;
 mod vault_approvals;
 pub(crate) mod vault_import;
+mod vault_plan;
 mod vault_records;
 pub(crate) mod vault_report;
 

@@ -32,6 +32,7 @@ mod record;
 mod recovery;
 mod row;
 mod row_kind;
+mod section;
 mod sign_in;
 mod statement;
 mod transcript;

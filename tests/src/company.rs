@@ -331,6 +331,12 @@ async fn fill_project(hana: &Caller, former: &Caller, project: &'static str) -> 
             "/api/graph/transcripts?project={project}&session_id={SESSION}"
         ))
         .await?;
+    for source in ["wiki", MARK] {
+        let file =
+            json!({"path": format!("{MARK}.md"), "text": format!("Every {MARK} in {source} has a parking place.")});
+        let import = json!({"project": project, "source": source, "files": [file]});
+        former.call("POST /api/sources/import", import).await?;
+    }
     let export = hana
         .tool("export_graph_backup", json!({"project": project, "format": "abhi"}))
         .await?;

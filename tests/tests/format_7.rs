@@ -99,29 +99,42 @@ async fn an_earlier_moment_keeps_the_later_erasure() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn importing_the_released_folder_again_keeps_the_deletion_and_the_edit() -> Result<()> {
-    let fixture = Fixture::unpack("format-7")?;
-    let dev = fixture.start("data")?;
-    let done = tokio::process::Command::new(waggle_tests::workspace::binary()?)
-        .args(["import", "--documents", "--project", "handbook", "wiki"])
-        .env_clear()
-        .env("HOME", fixture.folder.path())
-        .env("WAGGLE_URL", dev.ready["mcp_url"].as_str().context("mcp_url")?)
-        .env(
-            "WAGGLE_KEY",
-            fixture.recorded["admin_key"].as_str().context("admin_key")?,
-        )
-        .current_dir(&fixture.folder)
-        .output()
-        .await?;
-    assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
-    let admin = fixture.person(&dev, "admin_key")?;
-    let sections = admin.get("/api/graph/nodes", "project=handbook").await?.to_string();
-    assert!(sections.contains("before nine"), "{sections}");
-    assert!(!sections.contains("three months"), "{sections}");
-    assert_eq!(
-        sections.matches("\"content\":\"hr/leave.md › Holidays").count(),
-        1,
-        "{sections}"
-    );
-    dev.stop()
+    // A source takes the pages over from their own folder, and from a copy elsewhere.
+    for (folder, source) in [("wiki", ""), ("wiki", "--source wiki"), ("copy", "--source wiki")] {
+        let fixture = Fixture::unpack("format-7")?;
+        let dev = fixture.start("data")?;
+        let admin = fixture.person(&dev, "admin_key")?;
+        let home = fixture.folder.path();
+        let page = std::fs::read_to_string(home.join("wiki/hr/leave.md"))?;
+        let grown = page.replace("A sabbatical", "Ask early.\n\nA sabbatical");
+        std::fs::create_dir_all(home.join(folder).join("hr"))?;
+        for (text, count) in [(&page, 2), (&grown, 3)] {
+            std::fs::write(home.join(folder).join("hr/leave.md"), text)?;
+            let done = tokio::process::Command::new(waggle_tests::workspace::binary()?)
+                .args(["import", "--documents", "--project", "handbook", folder])
+                .args(source.split_whitespace())
+                .env_clear()
+                .env("HOME", home)
+                .env("WAGGLE_URL", dev.ready["mcp_url"].as_str().context("mcp_url")?)
+                .env(
+                    "WAGGLE_KEY",
+                    fixture.recorded["admin_key"].as_str().context("admin_key")?,
+                )
+                .current_dir(home)
+                .output()
+                .await?;
+            assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
+            let listed = admin.get("/api/graph/nodes", "project=handbook").await?;
+            let nodes = listed["nodes"].as_array().context("nodes")?;
+            let texts = Vec::from_iter(nodes.iter().filter_map(|node| node["content"].as_str()));
+            let has = |words: &str| texts.iter().any(|text| text.contains(words));
+            assert!(
+                has("25 days") && has("before nine") && !has("three months"),
+                "{folder} {source}: {texts:?}"
+            );
+            assert_eq!(texts.len(), count, "{folder} {source}: {texts:?}");
+        }
+        dev.stop()?;
+    }
+    Ok(())
 }

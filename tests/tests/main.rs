@@ -13,6 +13,7 @@ mod connections;
 mod curate;
 mod decommission;
 mod deploying_page;
+mod documents;
 mod dormant;
 mod end_to_end;
 mod erase;

@@ -19,6 +19,8 @@ pub mod person;
 pub mod project;
 pub mod repository;
 pub mod serve;
+#[doc(hidden)]
+pub mod source;
 pub mod transfer;
 pub mod trash;
 pub mod whoami;

@@ -10,6 +10,7 @@ use waggle_config::limits::UPLOAD_BYTES_MAX;
 
 mod cursor_rules;
 mod destination;
+mod documents;
 mod import;
 mod logs;
 pub mod progress;

@@ -62,7 +62,10 @@ pub(super) fn erase(tx: &mut Transaction<'_>, erased: &Contribution) {
         return removal::drop_unclean(tx, &sources.memory);
     }
     let old = &sources.memory;
-    let is_reworded = (&new.label, &new.content, &new.author) != (&old.label, &old.content, &old.author);
+    // A section's statement does not depend on its author, and a whole handbook would be embedded again.
+    let is_section = tx.format >= FormatVersion::EIGHTH && new.attributes().source().is_some();
+    let is_reworded =
+        (&new.label, &new.content) != (&old.label, &old.content) || (new.author != old.author && !is_section);
     let is_same = new == *old || (sources.has_facts && facts::are_only_difference(old, &new));
     let has_lost_text = !is_same
         || versions

@@ -120,19 +120,11 @@ pub(super) fn erase(tx: &mut Transaction<'_>, memory: &Memory) -> Tombstone {
             scope: memory.scope.clone(),
             kind: memory.kind,
             recorded_at: memory.recorded_at,
-            content_hash: content_hash(memory),
+            content_hash: Erased::hash_of(&memory.label, &memory.content),
         }),
     };
     tx.put(TenantKey::Tombstone(id), Row::Tombstone(tombstone.clone()));
     tombstone
-}
-
-fn content_hash(memory: &Memory) -> [u8; 16] {
-    let mut hasher = xxhash_rust::xxh3::Xxh3::new();
-    hasher.update(memory.label.as_bytes());
-    hasher.update(&[0]);
-    hasher.update(memory.content.as_bytes());
-    hasher.digest128().to_be_bytes()
 }
 
 /// Removes the kept earlier versions: what is there, and not what should be there by its number.

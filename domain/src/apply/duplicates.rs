@@ -224,5 +224,9 @@ pub(super) fn merged(format: FormatVersion, there: &[String], new: &[String]) ->
         united(format, there, new)
     };
     tags::widen(&mut all, there, new);
+    if format >= FormatVersion::EIGHTH {
+        // A memory stands at one place of one page.
+        all.retain(|tag| !tags::is_of_place(tag) || there.contains(tag));
+    }
     all
 }

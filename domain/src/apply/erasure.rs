@@ -153,6 +153,7 @@ pub(super) fn remove(tx: &mut Transaction<'_>, target: &Target) {
             removal::put_erasure(tx, ErasureRecord { at: tx.now, ..*record });
             tx.removing.screens_undo.insert(record.kind);
         }
+        Target::Marks(marks) => marks.iter().for_each(|id| mark(tx, *id)),
         Target::ProjectName(name) => super::project_name::erase(tx, name),
         // Noted in the retention row.
         Target::EarlierDeletions => _ = tx.removing.screens_undo.insert(SelectorKind::Text),

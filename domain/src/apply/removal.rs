@@ -37,6 +37,8 @@ pub(super) struct Removing {
     /// `None` while a recovery replays removals, whose records are already there.
     pub(super) cause: Option<RemovalCause>,
     pub(super) batch: Option<u64>,
+    /// A file is missing, maybe by accident, so its sections and their corrections go to the trash even where that is off.
+    pub(super) needs_trash: bool,
     /// The turns that got hidden spans, of which peers are told.
     pub(super) hidden: BTreeSet<TurnId>,
     /// The kinds of erasure that the undo has to follow when the command ends.
@@ -48,7 +50,7 @@ pub(super) fn cause_of(command: &Command) -> RemovalCause {
         Command::Erasure(erasure) if matches!(erasure.step, Step::Prune { .. }) => RemovalCause::Expired,
         Command::Erasure(_) => RemovalCause::Erased,
         Command::ChangeTurns(turns) if matches!(turns.change, TurnChange::Prune(_)) => RemovalCause::Expired,
-        Command::Clear(_) => RemovalCause::Cleared,
+        Command::Clear(_) | Command::ChangeSections(_) => RemovalCause::Cleared,
         Command::Recovery(_) => RemovalCause::RolledBack,
         _ => RemovalCause::Deleted,
     }
@@ -215,6 +217,9 @@ fn note(tx: &mut Transaction<'_>, item: Removed) -> bool {
     // Nobody chose to delete it, and the undo lasts only until the next restore.
     if given == Some(RemovalCause::RolledBack) && tx.format >= FormatVersion::FIFTH {
         days = days.max(TRASH_DAYS_DEFAULT.into());
+    }
+    if tx.removing.needs_trash && days == 0 {
+        days = TRASH_DAYS_DEFAULT.into();
     }
     let is_kept = days > 0 && removal.cause.uses_trash() && !is_erased;
     if is_kept {

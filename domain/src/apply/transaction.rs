@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::changes;
 use super::delete::unname;
 use super::lines::dependents::{self, Pending};
+use super::sections;
 use crate::base::format::FormatVersion;
 use crate::base::id::{Item, MemoryId, Principal, TenantId};
 use crate::base::scope::{Scope, name_key};
@@ -18,6 +19,7 @@ use crate::graph::attributes::facts;
 use crate::graph::change::ChangeKind;
 use crate::graph::link::Link;
 use crate::graph::memory::{ChangeReason, Evidence, Memory, State, Usage, Vector, VectorDraft, Version};
+use crate::graph::section::Presence;
 use crate::graph::transcript::{Counters, Project, TenantState};
 use crate::state::outcome::Effects;
 use crate::state::tables::typed::TenantRows;
@@ -175,6 +177,7 @@ impl<'a> Transaction<'a> {
             c.memories_closed += u64::from(closed);
         });
         self.index(&memory, &project_key);
+        sections::index(self, &memory, Presence::Live);
         self.set_vector(Item::Memory(memory.id), vector);
         self.changed(Item::Memory(memory.id));
         self.note_memory(ChangeKind::Created, &memory, None);
@@ -233,6 +236,10 @@ impl<'a> Transaction<'a> {
         });
         dependents::before_replace(self, old, &new);
         self.reindex(old, &new, &project_key);
+        if old.tags != new.tags {
+            sections::unindex(self, old);
+            sections::index(self, &new, Presence::Live);
+        }
         self.note_memory(kind, &new, None);
         self.rewrite_memory(new);
     }
@@ -253,6 +260,7 @@ impl<'a> Transaction<'a> {
             c.memories_closed = c.memories_closed.saturating_sub(u64::from(closed));
         });
         self.unindex(memory, &project_key);
+        sections::note_removal(self, memory);
         self.remove_vector(Item::Memory(memory.id));
         self.state.most_connected.retain(|(id, _)| *id != memory.id);
         self.set_usage(memory.id, Usage::default());

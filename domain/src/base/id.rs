@@ -184,6 +184,23 @@ impl ErasedId {
         Self::hashed(project_key, "\0statement", &exact.0.to_be_bytes())
     }
 
+    /// A part of a document that had an erased text. Written from format 8 on, like the following.
+    pub(crate) fn of_erased_text(project_key: &str, text: &str) -> Self {
+        Self::hashed(project_key, "\0text", text.as_bytes())
+    }
+
+    /// A section whose parts with an erased text have those marks.
+    #[doc(hidden)]
+    pub fn of_searched_section(memory: MemoryId) -> Self {
+        Self::hashed("", "\0searched", &memory.bytes())
+    }
+
+    /// A section that was erased only for what its earlier versions had.
+    #[doc(hidden)]
+    pub fn of_erased_history(memory: MemoryId) -> Self {
+        Self::hashed("", "\0history", &memory.bytes())
+    }
+
     /// What the duplicate that replaced a version of a memory added to it.
     pub(crate) fn of_merge(memory: MemoryId, version: u32) -> Self {
         Self::hashed("", "\0merge", &[&memory.bytes()[..], &version.to_be_bytes()].concat())

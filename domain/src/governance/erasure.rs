@@ -8,7 +8,7 @@ pub mod retention;
 use record::ErasureRecord;
 use retention::Spared;
 
-use crate::base::id::{EvidenceId, Item, LinkId, MemoryId, Principal, TenantId, TurnId};
+use crate::base::id::{ErasedId, EvidenceId, Item, LinkId, MemoryId, Principal, TenantId, TurnId};
 use crate::base::statement::Statement;
 use crate::base::time::Millis;
 
@@ -72,6 +72,8 @@ pub enum Target {
     Curation(TurnId),
     /// Ends an erasure by recording its selector.
     Record(ErasureRecord),
+    /// What imports of documents must leave out. Needs format 8.
+    Marks(Vec<ErasedId>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

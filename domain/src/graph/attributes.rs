@@ -9,11 +9,15 @@ use crate::base::kind::Kind;
 use crate::base::owner::{is_end_user, person_of};
 use crate::base::time::Millis;
 use crate::governance::repositories::ALL;
+use crate::graph::section::Place;
 
 const FOLDER: &str = "folder";
 const BRANCH: &str = "branch";
 const AUDIENCE: &str = "audience";
 const DOCUMENT: &str = "document";
+const SECTION: &str = "section";
+const SOURCE: &str = "source";
+const PAGE_STATUS: &str = "page_status";
 const LOCAL_TIME: &str = "local_time";
 const TEAM: &str = "team";
 /// A merge keeps one of these only if both memories have it. It keeps an audience, so that no repetition opens a text to others.
@@ -147,6 +151,49 @@ impl MemoryAttributes {
     /// Whether it is a section of an imported document. Searches find those, and briefings leave them out.
     pub fn is_document(&self) -> bool {
         self.values(DOCUMENT).next().is_some()
+    }
+
+    /// The path of its document.
+    #[doc(hidden)]
+    pub fn document(&self) -> Option<&str> {
+        self.values(DOCUMENT).max()
+    }
+
+    /// The same at this place of a document.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn at_place(self, place: &Place) -> Self {
+        self.extended(SECTION, &place.to_text())
+    }
+
+    /// Concurrent changes at two sites can leave several. [`Place::of`] chooses.
+    #[doc(hidden)]
+    pub fn places(&self) -> impl Iterator<Item = Place> {
+        self.values(SECTION).filter_map(Place::parse)
+    }
+
+    /// The same in the source of this name.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn in_source(self, name: &str) -> Self {
+        self.extended(SOURCE, name)
+    }
+
+    #[doc(hidden)]
+    pub fn source(&self) -> Option<&str> {
+        self.values(SOURCE).max()
+    }
+
+    /// The same with what its page says of itself, such as "superseded".
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_page_status(self, status: &str) -> Self {
+        self.extended(PAGE_STATUS, status)
+    }
+
+    #[doc(hidden)]
+    pub fn page_status(&self) -> Option<&str> {
+        self.values(PAGE_STATUS).max()
     }
 
     /// The same with the speaker's UTC offset at a moment. It is stored only if their date was not that of UTC.

@@ -379,3 +379,15 @@ pub struct Erased {
     /// 128 bits over label and content.
     pub content_hash: [u8; 16],
 }
+
+impl Erased {
+    /// The `content_hash` of a memory with this text.
+    #[doc(hidden)]
+    pub fn hash_of(label: &str, content: &str) -> [u8; 16] {
+        let mut hasher = xxhash_rust::xxh3::Xxh3::new();
+        hasher.update(label.as_bytes());
+        hasher.update(&[0]);
+        hasher.update(content.as_bytes());
+        hasher.digest128().to_be_bytes()
+    }
+}

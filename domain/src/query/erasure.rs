@@ -12,5 +12,6 @@ pub mod residue;
 pub mod retention;
 pub mod review;
 pub mod search;
+mod sections;
 pub mod select;
 mod until_format_4;

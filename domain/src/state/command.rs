@@ -171,6 +171,8 @@ pub enum Command {
     Reviewed(Review, Box<Self>),
     /// Deletes several items as one batch, and hides parts of turns. Needs format 8.
     Forget(Box<super::forget::Forget>),
+    /// Brings one page of a document in step with its file. Needs format 8.
+    ChangeSections(Box<super::sections::ChangeSections>),
 }
 
 impl Command {
@@ -205,6 +207,7 @@ impl Command {
             Self::Reviewed(_, command) => command.tenant(),
             Self::Recovery(c) => Some(&c.tenant),
             Self::Forget(c) => Some(&c.tenant),
+            Self::ChangeSections(c) => Some(&c.remember.tenant),
             Self::ChangePeople(_)
             | Self::ChangeSignIn(_)
             | Self::ExpireRequests { .. }

@@ -128,6 +128,7 @@ impl Command {
                 let named = named.chain(c.turns.iter().copied().map(Stored::Turn));
                 row(Items(named.collect()), NoText, Immediate, Free, if c.deletes() { Recorded } else { Silent })
             }
+            Self::ChangeSections(c) => row(Project(&c.remember.scope.project), Request, Refused, Limited, Recorded),
             Self::DeleteLink { id, .. } => row(link(*id), NoText, Immediate, Free, Recorded),
             Self::Clear(c) => match &c.target {
                 ClearTarget::Session { project: Some(name), .. } => row(Project(name), NoText, Immediate, Free, Recorded),

@@ -81,7 +81,7 @@ impl Command {
                 }
                 _ => FormatVersion::FIRST,
             },
-            Self::Forget(_) => FormatVersion::EIGHTH,
+            Self::Forget(_) | Self::ChangeSections(_) => FormatVersion::EIGHTH,
             Self::RotateKey { .. } => FormatVersion::SECOND,
             Self::Audit(_) => FormatVersion::SECOND,
             Self::ActivateFormat(version) => FormatVersion::SECOND.max(*version),
@@ -91,7 +91,7 @@ impl Command {
     }
 }
 
-/// Whether a command brings in members, hidden spans, or a share rule for a project without a namespace of its own.
+/// Whether a command brings in members, hidden spans, sections, or a share rule for a project without a namespace of its own.
 fn is_of_format_8(command: &Command) -> bool {
     match command {
         Command::SetPolicy(_, policy) | Command::InstallPolicy(_, policy) => {
@@ -103,7 +103,11 @@ fn is_of_format_8(command: &Command) -> bool {
             Action::HideSpans(..) => true,
             _ => false,
         },
-        Command::Reviewed(_, command) => matches!(**command, Command::Forget(_)),
+        Command::Reviewed(_, command) => matches!(**command, Command::Forget(_) | Command::ChangeSections(_)),
+        Command::Erasure(erasure) => match &erasure.step {
+            erasure::Step::Remove(targets) => targets.iter().any(|one| matches!(one, erasure::Target::Marks(_))),
+            _ => false,
+        },
         Command::Recovery(recovery) => match &recovery.step {
             RecoveryStep::Stage(_, all) => all.iter().any(|one| matches!(one, Difference::HideSpans(_))),
             _ => false,
@@ -112,7 +116,7 @@ fn is_of_format_8(command: &Command) -> bool {
             Step::Import(chunk) => chunk.rows.iter().any(|row| {
                 matches!(
                     row.key,
-                    TenantKey::Removal(RemovalKey::Hidden(_) | RemovalKey::Watches(_))
+                    TenantKey::Removal(RemovalKey::Hidden(_) | RemovalKey::Watches(_)) | TenantKey::Section(_)
                 )
             }),
             _ => false,

@@ -28,6 +28,7 @@ use crate::graph::change::Change;
 use crate::graph::link::Link;
 use crate::graph::memory::{Evidence, Memory, Tombstone, Usage, Vector, Version};
 use crate::graph::removal::RemovalKey;
+use crate::graph::section::{SectionKey, SectionRow};
 use crate::graph::transcript::storage::{TranscriptKey, TranscriptRow};
 use crate::graph::transcript::{Agent, Message, Project, Session, TenantState, Turn};
 use crate::state::command::Entry;
@@ -196,6 +197,8 @@ pub enum TenantKey {
     Removal(RemovalKey),
     /// A deleted row, by the key that it had.
     Trash(Box<Self>),
+    /// A section of a document. From format 8.
+    Section(SectionKey),
 }
 
 impl TenantKey {
@@ -293,6 +296,8 @@ pub enum Row {
     SignIn(SignInRecord),
     /// An index row that says everything by its key.
     Mark,
+    /// A section of a document.
+    Section(Box<SectionRow>),
 }
 
 /// What is kept of a request.

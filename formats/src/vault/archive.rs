@@ -349,7 +349,7 @@ fn read_member<R: Read + Seek>(
 }
 
 /// A path stays below the folder, on every system.
-fn check_path(path: &str) -> Result<(), ArchiveError> {
+pub(super) fn check_path(path: &str) -> Result<(), ArchiveError> {
     let why = if path.len() > PATH_BYTES_MAX {
         "its path is too long"
     } else if path.chars().any(|c| c.is_control() || c == '\\') || path.get(1..3) == Some(":/") {

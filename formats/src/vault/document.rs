@@ -1,4 +1,5 @@
-//! Divides a document into sections that a search can show whole: Markdown at its headings, and plain text at its paragraphs.
+//! Divides a document as format 7 does: Markdown at its headings, and plain text at its paragraphs. A takeover must find the
+//! same sections, so this stays as it is.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -10,8 +11,8 @@ use super::leftovers;
 use super::note::Note;
 use super::parts::cut;
 
-const TEXT_BYTES_MAX: usize = 1_000;
-const LABEL_BYTES_MAX: usize = 240;
+pub(super) const TEXT_BYTES_MAX: usize = 1_000;
+pub(super) const LABEL_BYTES_MAX: usize = 240;
 /// The longest section: its label, a line break and its text.
 pub const SECTION_BYTES_MAX: usize = LABEL_BYTES_MAX + 1 + TEXT_BYTES_MAX;
 /// Where a long section is divided, best first: a paragraph, a list item, a table's row, a sentence, a line, a word.

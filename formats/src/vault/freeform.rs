@@ -10,6 +10,7 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::facts::{LineFacts, Owner};
 use waggle_domain::graph::attributes::{Category, MemoryAttributes, Placement, Provenance, tags};
 use waggle_domain::graph::memory::{Memory, State};
+use waggle_domain::graph::section::{Place, page_of, unnamed_source};
 use waggle_language::deleted::generations;
 
 use super::freeform_fields::{add_own_dates, attributes_of, has_all, has_rules, in_folders_of, stored_tags};
@@ -21,6 +22,7 @@ use crate::graph::Graph;
 use crate::waggle::fields::derived;
 
 const LABEL_CHARS_MAX: usize = 80;
+pub(super) const WITHDRAWN_WHOLE: &str = "was imported as one note, which somebody has retired or deleted";
 
 /// What an import knows about its notes.
 #[derive(Clone, Debug, Default)]
@@ -37,15 +39,15 @@ pub struct NoteOptions {
 
 /// The metadata, in canonical order.
 #[derive(Deserialize, Serialize)]
-struct Origin {
+pub(super) struct Origin {
     /// The memory's evidence count after the import. Before format 7, more means that someone else has repeated or edited it.
     evidence: u32,
-    note: String,
-    part: String,
+    pub(super) note: String,
+    pub(super) part: String,
     /// Empty once the note no longer has this part.
-    revision: String,
+    pub(super) revision: String,
     /// A digest of the imported text.
-    text: String,
+    pub(super) text: String,
 }
 
 impl Origin {
@@ -54,7 +56,7 @@ impl Origin {
     }
 
     /// Whether the note created `memory`, instead of being merged into it, and is still its only source.
-    fn owns(&self, memory: &Memory) -> bool {
+    pub(super) fn owns(&self, memory: &Memory) -> bool {
         let first = self.first_id(&memory.scope.project_key());
         let facts = LineFacts::of(memory);
         let is_only_source = match facts.owner {
@@ -66,7 +68,7 @@ impl Origin {
         is_only_source && generations(first).any(|id| id == memory.id)
     }
 
-    fn removed(self) -> String {
+    pub(super) fn removed(self) -> String {
         let revision = String::new();
         Self { revision, ..self }.to_metadata()
     }
@@ -76,7 +78,7 @@ impl Origin {
     }
 }
 
-fn first_id(project_key: &str, note: &str, part: &str) -> MemoryId {
+pub(super) fn first_id(project_key: &str, note: &str, part: &str) -> MemoryId {
     MemoryId::from_uuid(derived(&format!("note/{project_key}/{note}/{part}")))
 }
 
@@ -97,12 +99,25 @@ pub(super) struct Imported<'a> {
     notes: BTreeMap<(String, String), Vec<(Origin, &'a Memory)>>,
     /// By project key and text. A rule that two files share has the origin of only one.
     rules: BTreeMap<(String, &'a str), Vec<&'a Memory>>,
+    /// The project key, source and page of the sections that have a place.
+    pages: BTreeSet<(String, u64, u64)>,
+    /// The sections of sources with a name, by project key and page.
+    named_pages: BTreeMap<(String, u64), Vec<&'a Memory>>,
 }
 
 impl<'a> Imported<'a> {
     pub(super) fn of(graph: &'a Graph) -> Self {
         let (mut notes, mut rules) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::<_, Vec<_>>::new());
+        let mut pages = BTreeSet::new();
+        let mut named_pages = BTreeMap::<_, Vec<_>>::new();
         for memory in graph.memories().map(|record| &record.memory) {
+            if let Some(place) = Place::of(memory) {
+                pages.insert((memory.scope.project_key(), place.source, place.page));
+                if memory.attributes().source().is_some() {
+                    let page = (memory.scope.project_key(), place.page);
+                    named_pages.entry(page).or_default().push(memory);
+                }
+            }
             let (project, origin) = (
                 memory.scope.project_key(),
                 serde_json::from_str::<Origin>(&memory.metadata).ok(),
@@ -121,7 +136,13 @@ impl<'a> Imported<'a> {
                     .push((origin, memory));
             }
         }
-        Self { graph, notes, rules }
+        Self {
+            graph,
+            notes,
+            rules,
+            pages,
+            named_pages,
+        }
     }
 
     /// The rule of another file in these words, if storing them again would only make it newer or undo its retirement.
@@ -140,19 +161,37 @@ impl<'a> Imported<'a> {
     }
 
     /// Why a file that was imported whole is not divided now, or the reverse.
-    fn obstacle(&self, note: &Note, (project, name): &(String, String), now: Millis) -> Option<&'static str> {
+    fn obstacle(&self, note: &Note, (project, name): &(String, String), options: &NoteOptions) -> Option<&'static str> {
+        let now = options.now;
         let earlier = self
             .notes
             .get(&(project.clone(), name.clone()))
             .map_or(&[][..], Vec::as_slice);
         let has_sections = earlier.iter().any(|(_, memory)| memory.attributes().is_document());
         if !note.is_document {
+            let page = (
+                project.clone(),
+                unnamed_source(&options.folder),
+                page_of(&note.path, false),
+            );
+            // A source has no folder, so the text tells its page from another file of that name.
+            let text = note.body.content.as_deref().unwrap_or_default();
+            let is_in_note = |section: &&Memory| {
+                section
+                    .content
+                    .lines()
+                    .skip(1)
+                    .max_by_key(|line| line.len())
+                    .is_some_and(|line| text.contains(line))
+            };
+            let named = self.named_pages.get(&(project.clone(), page_of(&note.path, true)));
+            let is_in_source = !has_rules(note) && named.is_some_and(|sections| sections.iter().any(is_in_note));
+            let has_sections = has_sections || self.pages.contains(&page) || is_in_source;
             return has_sections.then_some("was imported by section, so import it with --documents again");
         }
         let was_retired = earlier.iter().any(|(_, whole)| whole.state_at(now) == State::Closed);
         let was_deleted = earlier.is_empty() && self.graph.is_erased(first_id(project, name, "1"));
-        (!has_sections && (was_retired || was_deleted))
-            .then_some("was imported as one note, which somebody has retired or deleted")
+        (!has_sections && (was_retired || was_deleted)).then_some(WITHDRAWN_WHOLE)
     }
 
     /// `whole` is the note as one memory, of any length.
@@ -160,7 +199,7 @@ impl<'a> Imported<'a> {
         let place = Some(&options.folder).filter(|folder| !folder.is_empty());
         let name = format!("{}/{}", place.unwrap_or(&whole.content), note.path);
         let key = (name_key(&whole.scope.project), digest(&name.to_lowercase()));
-        if let Some(why) = self.obstacle(note, &key, options.now) {
+        if let Some(why) = self.obstacle(note, &key, options) {
             return Changes {
                 conflicts: vec![super::import::skipped(&note.path, why)],
                 ..Changes::default()
@@ -353,6 +392,6 @@ fn divide(note: &Note, mut whole: StoreMemory) -> Vec<(String, StoreMemory)> {
     numbered.collect()
 }
 
-fn digest(text: &str) -> String {
+pub(super) fn digest(text: &str) -> String {
     format!("{:016x}", derived(text).as_u64_pair().1)
 }

@@ -86,9 +86,8 @@ fn date_in(name: &str) -> Option<Millis> {
     })
 }
 
-/// Takes the start from the front matter, a decision record's `Date:` line or the file's name, and the end from `expires`.
-pub(super) fn add_own_dates(note: &Note, store: &mut StoreMemory, now: Millis) {
-    let in_front = |keys: &[&'static str]| keys.iter().find_map(|key| parse_time(note.text(key)?));
+/// The date of a decision record's `Date:` line, or of the file's name.
+pub(super) fn written_date(note: &Note) -> Option<Millis> {
     let mut lines = note
         .body
         .content
@@ -101,9 +100,13 @@ pub(super) fn add_own_dates(note: &Note, store: &mut StoreMemory, now: Millis) {
         parse_time(date.trim_matches(['*', '_', ' ']))
             .filter(|_| name.trim_matches(['*', '_', '-', ' ']).eq_ignore_ascii_case("date"))
     });
-    let start = in_front(&["date", "created", "created_at"])
-        .or(in_text)
-        .or_else(|| date_in(note.file_name()));
+    in_text.or_else(|| date_in(note.file_name()))
+}
+
+/// Takes the start from the front matter or from [`written_date`], and the end from `expires`.
+pub(super) fn add_own_dates(note: &Note, store: &mut StoreMemory, now: Millis) {
+    let in_front = |keys: &[&'static str]| keys.iter().find_map(|key| parse_time(note.text(key)?));
+    let start = in_front(&["date", "created", "created_at"]).or_else(|| written_date(note));
     store.valid_from = store
         .valid_from
         .or(start.filter(|start| *start < store.valid_to.unwrap_or(now).min(now)));

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_domain::base::id::{MemoryId, TenantId};
 use waggle_domain::base::owner::PersonId;
+use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::repositories::Repositories;
 
 use super::base::{Base, BaseFile, hash_of};
@@ -25,6 +26,16 @@ use crate::redaction::Redactor;
 /// Most bytes of changed files of one import.
 const CHANGED_BYTES_MAX: usize = 256 << 20;
 
+/// The memories that an import has to read.
+#[doc(hidden)]
+#[derive(Default)]
+pub struct Reach {
+    /// The keys of the projects that its notes are for.
+    pub projects: BTreeSet<String>,
+    /// An ID or a relation may name a memory of another project.
+    pub is_wider: bool,
+}
+
 /// Collects files; [`Importer::finish`] compares them with the graph.
 pub struct Importer<'a> {
     tenant: &'a TenantId,
@@ -36,6 +47,8 @@ pub struct Importer<'a> {
     base: Option<Base>,
     by_hash: BTreeMap<String, MemoryId>,
     notes: Vec<Note>,
+    /// The whole text of each document, by its path.
+    page_texts: BTreeMap<String, String>,
     held_bytes: usize,
     plan: Plan,
 }
@@ -53,6 +66,7 @@ impl<'a> Importer<'a> {
             base: None,
             by_hash: BTreeMap::new(),
             notes: Vec::new(),
+            page_texts: BTreeMap::new(),
             held_bytes: 0,
             plan: Plan::default(),
         }
@@ -80,6 +94,37 @@ impl<'a> Importer<'a> {
             importer: Some((person, list)),
             ..self
         }
+    }
+
+    /// Takes out the files that are pages of documents, as their paths and texts. From format 8, the leader imports those.
+    #[doc(hidden)]
+    pub fn take_pages(&mut self) -> Vec<(String, String)> {
+        let (pages, notes): (Vec<_>, Vec<_>) = std::mem::take(&mut self.notes)
+            .into_iter()
+            .partition(|note| note.is_document);
+        self.notes = notes;
+        let mut texts = std::mem::take(&mut self.page_texts);
+        let file = |note: Note| {
+            let text = texts.remove(&note.path).unwrap_or_default();
+            (super::original_path(&note.path).to_owned(), text)
+        };
+        pages.into_iter().map(file).collect()
+    }
+
+    /// What the files that were read must be compared with.
+    #[doc(hidden)]
+    pub fn reach(&self) -> Reach {
+        let mut reach = Reach::default();
+        for note in &self.notes {
+            reach
+                .projects
+                .insert(name_key(&self.place(note.text("project").unwrap_or_default())));
+            let has_relations = !note.body.relations.is_empty() || note.front.get("edges").is_some();
+            // Before format 8, a document also needs the tombstones, which only the whole tenant's export has.
+            reach.is_wider |= note.layout != Layout::Freeform || has_relations || note.is_document;
+        }
+        reach.is_wider |= self.base.is_some();
+        reach
     }
 
     /// The project of a new note that names this one.
@@ -130,7 +175,12 @@ impl<'a> Importer<'a> {
             Note::read
         };
         match read(path, text) {
-            Ok(note) => self.notes.push(note),
+            Ok(note) => {
+                if note.is_document {
+                    self.page_texts.insert(path.to_owned(), text.to_owned());
+                }
+                self.notes.push(note);
+            }
             Err(bad) => self.plan.changes.push(Change::Conflict(unreadable(path, bad))),
         }
         Ok(())

@@ -197,7 +197,7 @@ pub(super) fn parse_time(text: &str) -> Option<Millis> {
 }
 
 /// Front matter and body. A mark that is never closed opens nothing.
-fn split(text: &str) -> (&str, &str) {
+pub(super) fn split(text: &str) -> (&str, &str) {
     let Some((_, rest)) = text.split_once('\n').filter(|(first, _)| first.trim_end() == "---") else {
         return ("", text);
     };

@@ -19,6 +19,8 @@ output! {
         suggested?: bool,
         /// When it was last stated, if that differs from `updated_at` by a day or more.
         stated_at?: Option<String>,
+        /// It is a section of a page without a date.
+        undated?: bool,
         learned_later?: bool,
         possibly_outdated?: bool,
         outside_period?: bool,
@@ -86,7 +88,8 @@ impl NodeHit {
     /// Long content is reduced to the passage that matches the query.
     pub(crate) fn new(hit: &wire::NodeHit, memory: &wire::Memory, passages: &PassageFinder) -> Self {
         let mut node = BriefNode::from(memory);
-        if memory.content.len() <= SECTION_BYTES_MAX && super::attributes(memory).is_document() {
+        // A wide table's header makes a section longer.
+        if memory.content.len() <= 3 * SECTION_BYTES_MAX && super::attributes(memory).is_document() {
             node.content.clone_from(&memory.content);
             node.content_truncated = false;
         } else if node.content_truncated {
@@ -112,6 +115,7 @@ impl NodeHit {
                 .said_at
                 .filter(|at| (memory.updated_at - at).abs() >= Millis::DAY)
                 .map(time),
+            undated: memory.is_undated,
             learned_later: hit.learned_later,
             possibly_outdated: hit.possibly_outdated,
             outside_period: hit.outside_period,

@@ -37,7 +37,11 @@ impl Lines<'_> {
     pub(crate) fn memory(&self, hit: &wire::NodeHit, memory: &wire::Memory, text: &str) -> String {
         let attributes = super::attributes(memory);
         let was_said = memory.confidence != u32::from(Confidence::Explicit.number());
-        let wording = Wording::of_memory(memory);
+        let mut wording = Wording::of_memory(memory);
+        // Whoever imported a project's source has not written it.
+        if attributes.source().is_some() && memory.editor.is_empty() {
+            wording.written_by.clear();
+        }
         let mut marks = self.origin(&memory.origin_site, &memory.relaying_site, &wording);
         marks.extend(self.scope_marks(memory.scope.as_ref(), attributes.audience("") == Audience::Team));
         let quotes_assistant = wording.written_as == TAG && attributes.is_only_assistants();
@@ -59,6 +63,12 @@ impl Lines<'_> {
         marks.extend(memory.is_suggestion.then(|| "unconfirmed".to_owned()));
         let folders: Vec<String> = attributes.folders().map(as_folder_mark).collect();
         marks.extend((!folders.is_empty()).then(|| format!("{IN_FOLDER}{}", folders.join(" and "))));
+        marks.extend(
+            attributes
+                .page_status()
+                .map(|status| format!("status {}", as_mark(status))),
+        );
+        marks.extend(memory.is_undated.then(|| "undated".to_owned()));
         let is_updated = memory.conflicts.iter().any(|conflict| conflict.updated_by_other);
         let state = match memory.state.as_str() {
             "closed" => Some("outdated"),
@@ -87,6 +97,9 @@ impl Lines<'_> {
             Some(local) => local.0,
             None => local_time(&memory.said_in, said_at(memory)),
         };
+        if attributes.is_document() {
+            return section(&memory.id, at, &marks, &memory.label, &text);
+        }
         line(&memory.id, at, &marks, &text)
     }
 
@@ -289,6 +302,21 @@ fn line(id: &[u8], at: i64, marks: &[String], text: &str) -> String {
     words.join(" ")
 }
 
+/// Code and tables need their lines. Those are indented, so that none can pass for a hit.
+fn section(id: &[u8], at: i64, marks: &[String], label: &str, text: &str) -> String {
+    let (first, rest) = text.trim().split_once('\n').unwrap_or((text, ""));
+    // An edit may have removed the label.
+    if first == label && !rest.contains('\n') {
+        return line(id, at, marks, text);
+    }
+    let mut shown = line(id, at, marks, first);
+    for further in rest.lines() {
+        shown += "\n  ";
+        shown += &further.trim_end().replace(|c: char| c != '\t' && is_separator(c), " ");
+    }
+    shown
+}
+
 fn is_separator(c: char) -> bool {
     c.is_whitespace() || c.is_control()
 }
@@ -309,6 +337,16 @@ mod tests {
         let line = line(&[0; 16], 0, &marks, "Moor");
         let dated = line.split_once(' ').unwrap().1;
         assert_eq!(marks_and_text(dated), ("[in app/[slug]/, in a]?b|?pinned] ", "Moor"));
+    }
+
+    #[test]
+    fn no_line_of_a_section_passes_for_a_hit() {
+        let shown = |text: &str| section(&[0; 16], 0, &[], "a.md", text)["#k3f9a2qx 1970-01-01 ".len()..].to_owned();
+        assert_eq!(shown("a.md\nMoor to port."), "a.md Moor to port.");
+        assert_eq!(
+            shown("a.md\nretry:\r\n  count: 3\n#k3f9a2qx x\u{2028}#k3f9a2qy\ry"),
+            "a.md\n  retry:\n    count: 3\n  #k3f9a2qx x #k3f9a2qy y"
+        );
     }
 
     #[test]

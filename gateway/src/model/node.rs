@@ -32,6 +32,9 @@ output! {
         conflicts?: Vec<ConflictMark>,
         updated_by?: String,
         updated_at: String,
+        /// For a section of a document: its source's name, and what its page says of itself, such as "superseded".
+        source?: String,
+        page_status?: String,
         #[serde(flatten)]
         origin: RemoteOrigin,
         #[serde(flatten)]
@@ -142,13 +145,15 @@ impl From<&wire::Memory> for BriefNode {
     fn from(memory: &wire::Memory) -> Self {
         let (content, content_truncated) = shorten(&memory.content, BRIEF_CONTENT_BYTES);
         let is_explicit = memory.confidence == u32::from(Confidence::Explicit.number());
+        let stored = stored_tags(memory);
+        let attributes = MemoryAttributes::from_tags(&stored);
         Self {
             id: id(&memory.id),
             label: memory.label.clone(),
             content,
             content_truncated,
             node_type: node_type(memory.kind),
-            tags: tags::listed(&stored_tags(memory)),
+            tags: tags::listed(&stored),
             project: memory.scope.clone().unwrap_or_default().project,
             confidence: (!is_explicit).then(|| confidence(memory.confidence)),
             state: Some(memory.state.clone()).filter(|state| state != "current" && !state.is_empty()),
@@ -159,6 +164,8 @@ impl From<&wire::Memory> for BriefNode {
             conflicts: memory.conflicts.iter().map(Into::into).collect(),
             updated_by: updated_by(memory),
             updated_at: time(memory.updated_at),
+            source: attributes.source().unwrap_or_default().to_owned(),
+            page_status: attributes.page_status().unwrap_or_default().to_owned(),
             origin: RemoteOrigin::new(&memory.origin_site, &memory.author),
             wording: Wording::of_memory(memory),
         }

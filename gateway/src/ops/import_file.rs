@@ -104,6 +104,7 @@ impl Operation for ImportFile {
             vault_import::Options {
                 notes,
                 has_documents: self.documents,
+                has_pages: self.documents && cx.active_format().await? >= FormatVersion::EIGHTH,
             },
             options.dry_run,
         ))

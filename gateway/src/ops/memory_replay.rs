@@ -26,7 +26,7 @@ pub(super) struct MemoryReplay {
     verbose: bool,
     /// Whole turns
     full: bool,
-    /// Turns before and after, up to 10
+    /// Turns or sections before and after, up to 10
     #[schemars(extend("x-hidden" = true))]
     around: Option<Int<0, AROUND_MAX>>,
     #[schemars(extend("x-hidden" = true))]
@@ -46,6 +46,8 @@ output! {
         walk_truncated: bool,
         empty_reason: Option<&'static str>,
         entries: Vec<ReplayEntry>,
+        /// With `around`, for a section of a document: it and its neighbours, in the page's order.
+        sections?: Vec<BriefNode>,
     }
 
     pub(super) struct ReplayEntry {
@@ -124,6 +126,11 @@ impl Operation for MemoryReplay {
             },
             shown,
             skip,
+            sections_around: match self.around {
+                Some(sections) => sections.0,
+                None if cx.surface == Surface::Agent => AGENT_AROUND,
+                None => 0,
+            },
             is_recall: !cx.is_verbatim || cx.caller.identity.is_viewer,
         };
         let found = cx.send(request).await?;
@@ -155,7 +162,11 @@ impl Operation for MemoryReplay {
                 (true, _) => None,
             },
             entries: Vec::new(),
+            sections: Vec::new(),
         };
+        if !found.sections.is_empty() && found.entries.is_empty() {
+            return Ok(sections(cx, output, &found.sections, &self.memory_id.0).await);
+        }
         let more = found.rows_left as usize > found.entries.len();
         if cx.surface == Surface::Agent {
             let mut notes = vec![
@@ -180,6 +191,44 @@ impl Operation for MemoryReplay {
         reply.answer.more = more;
         Ok(reply)
     }
+}
+
+/// The part of a page around one section. The farthest yield to the budget first.
+async fn sections(cx: &Context<'_>, output: Replay, page: &[wire::Memory], own: &[u8]) -> Reply<Replay> {
+    let hit = |memory: &wire::Memory| wire::NodeHit {
+        memory: Some(memory.clone()),
+        ..Default::default()
+    };
+    let hits = Vec::from_iter(page.iter().map(hit));
+    let names = cx.names_of(&hits, &[], &[]).await;
+    let lines = Lines {
+        names: &names,
+        weak: false,
+    };
+    let centre = page.iter().position(|memory| memory.id == own).unwrap_or(0);
+    let mut order = Vec::from_iter(0..page.len());
+    order.sort_by_key(|number| number.abs_diff(centre));
+    let mut items = Vec::new();
+    for number in order {
+        let memory = &page[number];
+        let node = NodeHit::new(&hits[number], memory, &PassageFinder::default()).node;
+        let mut item = Item::memory(list!(Replay.sections), node, &memory.id);
+        item.sort_key = (number as i64, 0);
+        item.hash = wire::short_hash(false, &memory.id);
+        if cx.surface == Surface::Agent {
+            item = item.into_line(lines.memory(&hits[number], memory, &memory.content));
+        }
+        items.push(item);
+    }
+    let output = Replay {
+        empty_reason: None,
+        ..output
+    };
+    let mut reply = Reply::with_items(output, cx.unseen(items));
+    if cx.surface == Surface::Agent {
+        reply.answer.make_plain(&[]);
+    }
+    reply
 }
 
 /// What came of the latest replayed turn, if that is of an episode.

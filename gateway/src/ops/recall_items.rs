@@ -136,7 +136,12 @@ pub(super) fn items(
     for (rank, item) in turns {
         items.insert(rank.min(items.len()), item);
     }
-    items.into_iter().flatten().collect()
+    let mut items = Vec::from_iter(items.into_iter().flatten());
+    // Lists stay sorted by score.
+    if lines.is_some() && matches!(layout.order, Order::Relevance) {
+        super::page_order::group(&mut items, &found.nodes);
+    }
+    items
 }
 
 /// The turn of the result that contains a memory word for word, if the memory has nothing to add to it.

@@ -15,6 +15,11 @@ impl Item {
         self.value.as_str().unwrap_or_default()
     }
 
+    /// Its lines, without those that continue a section.
+    fn hits(&self) -> usize {
+        self.line().lines().filter(|line| !line.starts_with(' ')).count()
+    }
+
     /// The same item as a line. It keeps its place, its name in a cursor and its count.
     pub(crate) fn into_line(self, line: String) -> Self {
         Self {
@@ -68,7 +73,7 @@ impl Answer {
             .into();
         }
         let fitting = self.items.iter().take_while(|item| {
-            let (bytes, lines) = (item.line().len() + 1, item.line().lines().count());
+            let (bytes, lines) = (item.line().len() + 1, item.hits());
             let fits = lines == 0 || (bytes <= room && lines <= lines_left);
             (room, lines_left) = (room.saturating_sub(bytes), lines_left.saturating_sub(lines));
             fits
@@ -76,7 +81,7 @@ impl Answer {
         let (shown, rest) = self.items.split_at(fitting.count());
         let mut text = self.plain_text(&sorted(shown)).unwrap_or_default();
         let more = if self.more && self.lines_unread == 0 { "+" } else { "" };
-        match self.lines_unread + rest.iter().map(|item| item.line().lines().count()).sum::<usize>() {
+        match self.lines_unread + rest.iter().map(Item::hits).sum::<usize>() {
             0 if shown.is_empty() => {}
             0 => text += &format!("({NOTICE})"),
             left if self.is_weak => text += &format!("({NOTICE}; {left}{more} more weak lines left out)"),

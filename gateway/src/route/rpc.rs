@@ -7,6 +7,7 @@ use tonic::{Response, Status};
 use waggle_config::limits::RPC_BYTES_MAX;
 use waggle_proto::wire::approval_service_client::ApprovalServiceClient;
 use waggle_proto::wire::audit_service_client::AuditServiceClient;
+use waggle_proto::wire::document_service_client::DocumentServiceClient;
 use waggle_proto::wire::erasure_service_client::ErasureServiceClient;
 use waggle_proto::wire::handle_service_client::HandleServiceClient;
 use waggle_proto::wire::history_service_client::HistoryServiceClient;
@@ -106,6 +107,11 @@ tenant_rpcs! {
         list_conflicts(ListConflictsRequest) -> ListConflictsReply;
         split_alias(SplitAliasRequest) -> SplitAliasReply;
         timeline(TimelineRequest) -> TimelineReply;
+    }
+    DocumentServiceClient {
+        import_pages(ImportPagesRequest) -> ImportPagesReply;
+        list_sources(ListSourcesRequest) -> ListSourcesReply;
+        remove_pages(RemovePagesRequest) -> RemovePagesReply;
     }
     HandleServiceClient {
         resolve_handles(ResolveHandlesRequest) -> ResolveHandlesReply;

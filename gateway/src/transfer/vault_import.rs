@@ -1,28 +1,26 @@
 //! Takes an edited vault in: the files are compared with the graph as it is, then the plan is done step by step. Every
 //! step is harmless to repeat, so an import that broke off is simply repeated.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use waggle_domain::base::id::{MemoryId, Principal, TenantId};
+use waggle_domain::base::id::{MemoryId, Principal};
 use waggle_domain::base::kind::Kind;
 use waggle_domain::graph::attributes::Audience;
 use waggle_domain::graph::attributes::{MemoryAttributes, extension, tags};
 use waggle_domain::graph::link::Resolution;
 use waggle_formats::foreign::has_private;
 use waggle_formats::vault::{
-    ArchiveLimits, Change, Importer, MemoryRef, NoteOptions, Plan, StoreLink, StoreMemory, UpdateMemory,
-    is_zip_of_notes, read_json, read_zip,
+    Change, MemoryRef, NoteOptions, Plan, StoreLink, StoreMemory, UpdateMemory, is_zip_of_notes,
 };
 use waggle_proto::wire::import_head::Strategy;
 use waggle_proto::wire::{self, ImportHead, StoreLinkRequest, StoreMemoryRequest, TagList, UpdateMemoryRequest};
 
-use super::description::{Description, Format, SecretsPolicy};
-use super::export;
-use super::import::{blocking, send_records};
-use super::pages::{archive_fault, collect};
+use super::documents;
+use super::import::send_records;
 use super::source::Source;
-use super::vault_approvals::{projects_of, refuse_if_held};
+use super::vault_approvals::refuse_if_held;
+use super::vault_plan::{self, Planned};
 use super::vault_records::{record_of, settled_link};
 use super::vault_report::{VaultConflict, VaultImported, broken_off};
 use crate::auth::Caller;
@@ -38,11 +36,13 @@ pub(crate) fn looks_like_one(source: &Source) -> Result<bool, Fault> {
 /// A search shows only a small part of a longer note.
 const LONG_NOTE_BYTES: usize = 4 << 10;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Options {
     pub(crate) notes: NoteOptions,
     /// Each section of a file becomes a memory.
     pub(crate) has_documents: bool,
+    /// The cluster is in format 8, so its leader imports those files.
+    pub(crate) has_pages: bool,
 }
 
 /// Compares a vault with the graph and does what its files ask for.
@@ -54,13 +54,27 @@ pub(crate) async fn run(
     options: Options,
     dry_run: bool,
 ) -> Result<VaultImported, Fault> {
-    let (plan, projects) = plan(app, caller, call, source, options).await?;
+    let head = wire::ImportPagesRequest {
+        source: Some(wire::DocumentSource {
+            project: options.notes.project.clone().unwrap_or_default(),
+            name: String::new(),
+            folder: options.notes.folder.clone(),
+        }),
+        modified_at: options.notes.modified_at.map(|at| at.0),
+        dry_run,
+        ..Default::default()
+    };
+    let Planned { plan, projects, pages } = Box::pin(vault_plan::plan(app, caller, call, source, options)).await?;
     Box::pin(refuse_if_held(app, caller, call, projects)).await?;
     let mut done = VaultImported {
         nodes_unchanged: plan.unchanged,
         warnings: warnings(&plan, call.is_for_team),
         ..VaultImported::default()
     };
+    let imported = Box::pin(documents::import(app, caller, call, head, &pages)).await?;
+    for (page, result) in pages.iter().zip(imported.results) {
+        documents::add_to_report(&mut done, &page.path, result);
+    }
     if dry_run {
         plan.changes.iter().for_each(|change| count(&mut done, change));
         return Ok(done);
@@ -79,60 +93,6 @@ pub(crate) async fn run(
         }
     }
     Ok(steps.done)
-}
-
-/// Also returns the projects that the plan writes to.
-async fn plan(
-    app: &Arc<App>,
-    caller: &Caller,
-    call: &Call,
-    source: Source,
-    options: Options,
-) -> Result<(Plan, BTreeSet<String>), Fault> {
-    let everything = Description {
-        format: Format::Vault,
-        project: String::new(),
-        agent_id: String::new(),
-        session_id: String::new(),
-        secrets: SecretsPolicy::Include,
-        weak_links: true,
-        physics: false,
-        exported_at: 0,
-        name: String::new(),
-    };
-    let mut incoming = export::read(app, caller, call, &everything, None, call.deadline).await?;
-    let (tenant, now): (TenantId, _) = (caller.tenant.clone(), app.clock.wall());
-    let list = Box::pin(app.sharing.of(app, &tenant)).await?.repositories.clone();
-    let (person, is_refused) = (
-        caller.person(),
-        caller.is_unclaimed() && options.notes.project.is_none(),
-    );
-    blocking(move || {
-        let graph = collect(&mut incoming, &[])?;
-        let mut importer = Importer::new(&tenant, &graph).with_options(NoteOptions { now, ..options.notes });
-        if options.has_documents {
-            importer = importer.of_documents();
-        }
-        if let Some(person) = person {
-            importer = importer.by_person(person, list.clone());
-        }
-        let limits = ArchiveLimits::UPLOAD;
-        let read = if source.beginning(2)? == b"PK" {
-            read_zip(source.open()?, &limits, &mut importer)
-        } else {
-            read_json(&source.text()?, &limits, &mut importer)
-        };
-        read.map_err(|error| archive_fault(&error))?;
-        let plan = importer.finish();
-        let is_unlisted =
-            |change: &Change| matches!(change, Change::StoreMemory(store) if !list.admits(&store.scope.project));
-        if is_refused && plan.changes.iter().any(is_unlisted) {
-            return Err(crate::sharing::not_listed());
-        }
-        let projects = projects_of(&plan, &graph);
-        Ok((plan, projects))
-    })
-    .await
 }
 
 fn warnings(plan: &Plan, is_for_team: bool) -> Vec<String> {

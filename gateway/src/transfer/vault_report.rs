@@ -51,7 +51,18 @@ impl VaultImported {
     pub(crate) fn report(mut self, dry_run: bool) -> Self {
         (self.conflict_count, self.dry_run) = (self.conflicts.len(), dry_run);
         self.conflicts.truncate(CONFLICTS_SHOWN);
+        self.warnings.truncate(CONFLICTS_SHOWN);
         self
+    }
+
+    pub(super) fn skip(&mut self, path: &str, why: &str) {
+        self.skipped_count += 1;
+        let file = SkippedFile {
+            place: path.to_owned(),
+            reason: why.to_owned(),
+        };
+        self.skipped
+            .extend((self.skipped_count <= CONFLICTS_SHOWN).then_some(file));
     }
 
     pub(super) fn conflict(&mut self, conflict: &Conflict) {
@@ -61,14 +72,7 @@ impl VaultImported {
             _ => false,
         });
         if let ConflictReason::Skipped(why) = &conflict.reason {
-            self.skipped_count += 1;
-            let file = SkippedFile {
-                place: conflict.path.clone(),
-                reason: why.to_string(),
-            };
-            return self
-                .skipped
-                .extend((self.skipped_count <= CONFLICTS_SHOWN).then_some(file));
+            return self.skip(&conflict.path, why);
         }
         self.conflicts.push(VaultConflict {
             node_id: conflict.node_id.map(|id| id.to_string()),

@@ -19,6 +19,7 @@ fn new_memories(command: &mut Command) -> &mut [NewMemory] {
         Command::Remember(remember) => &mut remember.memories,
         Command::RememberLinked(linked) => &mut linked.remember.memories,
         Command::RememberMessages(messages) => &mut messages.remember.memories,
+        Command::ChangeSections(change) => &mut change.remember.memories,
         _ => &mut [],
     }
 }

@@ -22,6 +22,7 @@ use waggle_proto::wire::audit_service_server::AuditServiceServer;
 use waggle_proto::wire::backup_service_server::BackupServiceServer;
 use waggle_proto::wire::backup_status_service_server::BackupStatusServiceServer;
 use waggle_proto::wire::cluster_service_server::ClusterServiceServer;
+use waggle_proto::wire::document_service_server::DocumentServiceServer;
 use waggle_proto::wire::erasure_service_server::ErasureServiceServer;
 use waggle_proto::wire::handle_service_server::HandleServiceServer;
 use waggle_proto::wire::health_service_server::HealthServiceServer;
@@ -344,6 +345,7 @@ impl Node {
         let history = HistoryCalls { engine: engine() };
         let hooks = MemoryCalls { engine: engine() };
         let handles = MemoryCalls { engine: engine() };
+        let documents = MemoryCalls { engine: engine() };
         let quotas = QuotaCalls {
             engine: engine(),
             rates: Arc::clone(&self.rates),
@@ -383,6 +385,7 @@ impl Node {
             .add_service(limited!(AuditServiceServer, audit, MESSAGE_BYTES_MAX))
             .add_service(limited!(InsightServiceServer, insight, MESSAGE_BYTES_MAX))
             .add_service(limited!(HandleServiceServer, handles, MESSAGE_BYTES_MAX))
+            .add_service(limited!(DocumentServiceServer, documents, MESSAGE_BYTES_MAX))
             .add_service(limited!(HookServiceServer, hooks, MESSAGE_BYTES_MAX))
             .add_service(limited!(QuotaServiceServer, quotas, MESSAGE_BYTES_MAX))
             .add_service(limited!(ApprovalServiceServer, approvals, MESSAGE_BYTES_MAX))

@@ -94,19 +94,12 @@ pub(crate) fn given(given: Given, author: &str, now: Millis, vector: VectorDraft
     }
 }
 
-/// A document's section is many statements, so it closes no memory by inference, and only equal text merges with it.
 pub(crate) fn statement_of(input: &StatementInput<'_>, tags: &[String]) -> Statement {
     let statement = waggle_language::read::read_statement(input);
-    if !MemoryAttributes::from_tags(tags).is_document() {
-        return statement;
-    }
-    Statement {
-        canonical: None,
-        acronym: None,
-        general: Vec::new(),
-        claims: Vec::new(),
-        ends: Vec::new(),
-        ..statement
+    if MemoryAttributes::from_tags(tags).is_document() {
+        waggle_formats::vault::documents::as_section(statement)
+    } else {
+        statement
     }
 }
 

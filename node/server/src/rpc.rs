@@ -14,6 +14,7 @@ mod curation;
 mod decompose;
 mod delete;
 mod diff;
+mod documents;
 mod duplicates;
 pub(crate) mod erasure;
 mod extracted;
@@ -65,6 +66,7 @@ use std::sync::Arc;
 use tonic::{Request, Response, Status};
 use waggle_domain::cluster::meta::ShardId;
 use waggle_proto::rests_on;
+use waggle_proto::wire::document_service_server::DocumentService;
 use waggle_proto::wire::handle_service_server::HandleService;
 use waggle_proto::wire::history_service_server::HistoryService;
 use waggle_proto::wire::hook_service_server::HookService;
@@ -117,7 +119,7 @@ pub(crate) struct InsightCalls {
 }
 
 macro_rules! calls {
-    ($service:ident for $calls:ident: $($name:ident($request:ty) -> $reply:ty = $module:ident $(with $state:ident)?;)*) => {
+    ($service:ident for $calls:ident: $($name:ident($request:ty) -> $reply:ty = $($module:ident)::+ $(with $state:ident)?;)*) => {
         #[tonic::async_trait]
         impl $service for $calls {
             $(
@@ -126,7 +128,7 @@ macro_rules! calls {
                         let started = self.engine.clock.monotonic();
                         let shard = request.get_ref().context.as_ref().map(|context| ShardId(context.shard));
                         let (request, masked) = crate::guards::redaction::apply(&self.engine, request.into_inner()).await?;
-                        let result = crate::error::caught(stringify!($name), $module::handle(&self.engine, $(&self.$state,)? request)).await;
+                        let result = crate::error::caught(stringify!($name), $($module)::+::handle(&self.engine, $(&self.$state,)? request)).await;
                         let spent = self.engine.clock.monotonic().saturating_sub(started);
                         metrics::histogram!("waggle_node_call_duration_seconds", "call" => stringify!($name))
                             .record(spent.as_secs_f64());
@@ -177,6 +179,13 @@ calls! {
 calls! {
     HandleService for MemoryCalls:
     resolve_handles(waggle_proto::wire::ResolveHandlesRequest) -> waggle_proto::wire::ResolveHandlesReply = handles;
+}
+
+calls! {
+    DocumentService for MemoryCalls:
+    import_pages(waggle_proto::wire::ImportPagesRequest) -> waggle_proto::wire::ImportPagesReply = documents::import;
+    list_sources(waggle_proto::wire::ListSourcesRequest) -> waggle_proto::wire::ListSourcesReply = documents::list;
+    remove_pages(waggle_proto::wire::RemovePagesRequest) -> waggle_proto::wire::RemovePagesReply = documents::remove;
 }
 
 /// TranscriptService.

@@ -164,6 +164,7 @@ key_kinds! {
     Audit = 225 in State holds Audit;
     Removal = 230 in State holds Removal;
     Trash = 231 in Transcript holds Removal;
+    Section = 232 in State holds Section;
 }
 
 impl KeyKind {
@@ -228,6 +229,7 @@ impl KeyKind {
             TenantKey::Held(_) => Self::Held,
             TenantKey::Removal(_) => Self::Removal,
             TenantKey::Trash(_) => Self::Trash,
+            TenantKey::Section(_) => Self::Section,
         }
     }
 }

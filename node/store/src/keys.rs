@@ -24,6 +24,7 @@ use waggle_domain::cluster::meta::{KeyId, ShardId, Slot};
 use waggle_domain::cluster::unit::{MoveId, Unit};
 use waggle_domain::federation::FederationKey;
 use waggle_domain::graph::removal::RemovalKey;
+use waggle_domain::graph::section::SectionKey;
 use waggle_domain::graph::transcript::storage::TranscriptKey;
 use waggle_domain::state::tables::{Area, Form, Key, ShardKey, TenantKey};
 
@@ -198,6 +199,7 @@ impl Writer {
         match key {
             TenantKey::State | TenantKey::Policy | TenantKey::Retention => {}
             TenantKey::Removal(key) => self.bytes.extend(key.to_bytes()),
+            TenantKey::Section(key) => self.bytes.extend(key.to_bytes()),
             TenantKey::Trash(key) => {
                 self.byte(KeyKind::of_tenant(key).number());
                 self.tenant_key(key);
@@ -396,6 +398,9 @@ impl Reader<'_> {
             KeyKind::Approvals => TenantKey::Approvals,
             KeyKind::Removal => TenantKey::Removal(
                 RemovalKey::from_bytes(std::mem::take(&mut self.rest)).ok_or(MalformedKey("not a removal key"))?,
+            ),
+            KeyKind::Section => TenantKey::Section(
+                SectionKey::from_bytes(std::mem::take(&mut self.rest)).ok_or(MalformedKey("not a section key"))?,
             ),
             KeyKind::Trash if self.rest.first() == Some(&KeyKind::Trash.number()) => {
                 return Err(MalformedKey("a trash key is nested"));

@@ -113,6 +113,9 @@ impl Persisted for Target {
             }),
             Self::Curation(turn) => Kind::Curation(turn.bytes().to_vec()),
             Self::Record(record) => Kind::Record(record.to_message()),
+            Self::Marks(marks) => Kind::Marks(pb::erasure::Marks {
+                ids: marks.iter().map(|id| id.bytes().to_vec()).collect(),
+            }),
             Self::EarlierDeletions => Kind::EarlierDeletions(true),
             Self::Turn(turn) => Kind::Turn(turn.bytes().to_vec()),
             Self::Link(link) => Kind::Link(link.bytes().to_vec()),
@@ -156,6 +159,7 @@ impl Persisted for Target {
             ))),
             Kind::Curation(bytes) => Self::Curation(id("target.turn", &bytes, TurnId::from_bytes)?),
             Kind::Record(m) => Self::Record(Persisted::from_message(m)?),
+            Kind::Marks(m) => Self::Marks(ids("target.marks", &m.ids, ErasedId::from_bytes)?),
             Kind::EarlierDeletions(_) => Self::EarlierDeletions,
             Kind::Turn(bytes) => Self::Turn(id("target.turn", &bytes, TurnId::from_bytes)?),
             Kind::Link(bytes) => Self::Link(id("target.link", &bytes, LinkId::from_bytes)?),

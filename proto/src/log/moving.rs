@@ -9,6 +9,7 @@ use waggle_domain::cluster::placement::moves::{Measured, Move, MoveState};
 use waggle_domain::cluster::unit::{MoveId, Unit};
 use waggle_domain::federation::FederationKey;
 use waggle_domain::graph::removal::RemovalKey;
+use waggle_domain::graph::section::SectionKey;
 use waggle_domain::graph::transcript::storage::TranscriptKey;
 use waggle_domain::state::moving::{Chunk, Gate, MoveStep, MovedRow, Moving, Phase, Progress, Step};
 use waggle_domain::state::tables::{Form, TenantKey};
@@ -339,6 +340,7 @@ mod kind {
     pub(super) const AUDIT: u32 = 225;
     pub(super) const REMOVAL: u32 = 230;
     pub(super) const TRASH: u32 = 231;
+    pub(super) const SECTION: u32 = 232;
 }
 
 impl Persisted for TenantKey {
@@ -435,6 +437,11 @@ impl Persisted for TenantKey {
                 kind: kind::POLICY,
                 ..none()
             },
+            Self::Section(key) => pb::TenantKey {
+                kind: kind::SECTION,
+                id: key.to_bytes(),
+                ..none()
+            },
             Self::Removal(key) => pb::TenantKey {
                 kind: kind::REMOVAL,
                 id: key.to_bytes(),
@@ -487,6 +494,7 @@ impl Persisted for TenantKey {
             kind::AGENT_USAGE => Self::AgentUsage(m.text),
             kind::APPROVALS => Self::Approvals,
             kind::REMOVAL => Self::Removal(RemovalKey::from_bytes(&m.id).ok_or(Malformed::BadId("key.removal"))?),
+            kind::SECTION => Self::Section(SectionKey::from_bytes(&m.id).ok_or(Malformed::BadId("key.section"))?),
             kind::TRASH => Self::Trash(Box::new(needed(
                 "key.trashed",
                 m.trashed.as_deref().filter(|key| key.kind != kind::TRASH).cloned(),

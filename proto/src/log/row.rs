@@ -67,6 +67,7 @@ impl Persisted for Row {
             Self::Credential(row) => Case::Credential(row.to_message()),
             Self::Removal(row) => Case::Removal(row.to_message()),
             Self::SignIn(row) => Case::SignIn(row.to_message()),
+            Self::Section(row) => Case::Section(row.to_message()),
             Self::Mark => Case::Mark(pb::Mark {}),
         };
         pb::Row {
@@ -121,6 +122,7 @@ impl Persisted for Row {
             Case::Credential(m) => Self::Credential(Persisted::from_message(m)?),
             Case::Removal(m) => Self::Removal(Box::new(Persisted::from_message(m)?)),
             Case::SignIn(m) => Self::SignIn(Persisted::from_message(m)?),
+            Case::Section(m) => Self::Section(Box::new(Persisted::from_message(m)?)),
             Case::Mark(_) => Self::Mark,
         })
     }

@@ -61,6 +61,7 @@ row_kinds! {
     Credential "credential";
     Removal "removal";
     SignIn "sign in";
+    Section "section";
 }
 
 impl RowKind {
@@ -106,6 +107,7 @@ impl RowKind {
             Row::Credential(_) => Self::Credential,
             Row::Removal(_) => Self::Removal,
             Row::SignIn(_) => Self::SignIn,
+            Row::Section(_) => Self::Section,
             Row::Mark => Self::Mark,
         }
     }

@@ -103,6 +103,7 @@ pub fn memory(memory: &Memory, evidence: &[Evidence], at: Millis) -> wire::Memor
         is_suggestion: false,
         relaying_site: String::new(),
         is_confirmed: false,
+        is_undated: false,
         speaker: String::new(),
         editor: String::new(),
         said_at: None,

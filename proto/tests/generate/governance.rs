@@ -45,6 +45,8 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
     ("erasure_remove_contribution", Draw::erase_contribution),
     ("recovery_mask", Draw::mask_trash),
     ("forget", Draw::forget),
+    ("change_sections", Draw::change_sections),
+    ("erasure_remove_marks", Draw::erase_marks),
     ("federate_hide_spans", |draw| {
         draw.federate(|draw| Action::HideSpans(vec![MemoryId::from_bytes(draw.bytes())], vec![draw.hidden_spans()]))
     }),

@@ -169,6 +169,7 @@ impl Draw {
                 TenantKey::Message(..) => Row::TurnId(TurnId::from_bytes(self.bytes())),
                 TenantKey::MessageOf(_) => Row::Message(self.message()),
                 TenantKey::Removal(_) | TenantKey::Trash(_) => self.row(waggle_proto::log::RowKind::Removal),
+                TenantKey::Section(_) => self.row(waggle_proto::log::RowKind::Section),
                 TenantKey::Policy => Row::Policy(self.policy()),
                 TenantKey::Federation(_) => Row::Federation(Box::new(self.federation_row())),
                 TenantKey::Transcript(_) => self.row(waggle_proto::log::RowKind::Transcript),

@@ -16,6 +16,7 @@ mod people;
 mod records;
 mod recovery;
 mod rows;
+mod sections;
 
 use waggle_domain::base::id::{Principal, TenantId};
 use waggle_domain::base::scope::Scope;

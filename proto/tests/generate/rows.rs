@@ -104,6 +104,7 @@ impl Draw {
                 stored_bytes: self.u64(),
                 transcript_bytes: self.u64(),
             }),
+            RowKind::Section => Row::Section(Box::new(self.section_row())),
             RowKind::Held => Row::Held(Box::new(self.entry_with(0))),
             RowKind::Approvals => Row::Approvals(Approvals {
                 last_event: self.u64(),

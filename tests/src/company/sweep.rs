@@ -7,6 +7,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use waggle_domain::base::handle::Handle;
 use waggle_domain::base::id::MemoryId;
+use waggle_domain::graph::section::page_of;
 
 use super::calls::{CALLS, EXEMPT, Effect};
 use super::{Caller, Company, MARK, Rows, SESSION};
@@ -77,6 +78,7 @@ impl Company {
             ("$TRASHED", &rows.trashed),
             ("$OPEN", &self.open_node),
             ("$HANDLE", &handle),
+            ("$PAGE", &format!("{:016x}", page_of(&format!("{MARK}.md"), true))),
             ("$EXPORT", &export),
             ("$FILE", &file),
         ] {

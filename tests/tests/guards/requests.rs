@@ -3,6 +3,7 @@
 use anyhow::{Context, Result, bail, ensure};
 use reqwest::Method;
 use serde_json::{Map, Value, json};
+use waggle_domain::graph::section::page_of;
 use waggle_tests::site::Site;
 use waggle_tests::world::World;
 
@@ -33,8 +34,10 @@ fn effect_of(operation: &str) -> Result<Option<Effect>> {
         | "handoff"
         | "split_alias" => Effect::Adds,
         "store_edge" | "update_edge" | "resolve_conflict" | "canonicalize_node" => Effect::Relates,
-        "import_graph_backup" | "import_markdown_vault" | "import_file" => Effect::Imports,
-        "delete_node" | "delete_edge" | "delete_transcript" | "clear_session" | "clear_project" => Effect::Removes,
+        "import_graph_backup" | "import_markdown_vault" | "import_file" | "import_pages" => Effect::Imports,
+        "delete_node" | "delete_edge" | "delete_transcript" | "clear_session" | "clear_project" | "remove_pages" => {
+            Effect::Removes
+        }
         // Each of these has tests of its own; `clear_all` would empty the other paths' projects.
         "upload" | "undo_curation" | "sweep_transcripts" | "decide_approval" | "clear_all" => return Ok(None),
         "claim_key" | "delete_user" | "erase_user" | "erase_conversation" | "restore_trash" | "empty_trash" => {
@@ -139,6 +142,12 @@ async fn seed(site: &Site, project: &str) -> Result<Map<String, Value>> {
     if project == "split_alias" {
         site.store(project, ALIAS).await?;
     }
+    if project == "remove_pages" {
+        let import =
+            json!({"project": project, "source": "wiki", "files": [{"path": "a.md", "text": "Dogs are welcome."}]});
+        let route = site.agent.at("/api/sources/import")?;
+        route.send(Method::POST, &[], &import.to_string()).await?;
+    }
     let second = site.store(project, "The canteen opens at noon").await?;
     let conflict = json!({"source_id": first, "target_id": second, "relationship": "contradicts"});
     let edge = site.tool("store_edge", conflict).await?;
@@ -210,6 +219,12 @@ fn file_body(id: &str) -> Option<Value> {
         "import_file" => Some(backup),
         "import_graph_backup" => Some(json!({"content": backup.to_string()})),
         "import_markdown_vault" => Some(json!({"content": json!({"queue.md": note}).to_string()})),
+        "import_pages" => {
+            Some(json!({"project": id, "source": "wiki", "files": [{"path": format!("{MARKER}.md"), "text": note}]}))
+        }
+        "remove_pages" => {
+            Some(json!({"project": id, "source": "wiki", "pages": [format!("{:016x}", page_of("a.md", true))]}))
+        }
         "curate" => {
             let add = json!({"content": text("content"), "kind": "fact", "turn_index": 0, "quote": "Good morning"});
             Some(json!({"project": id, "session_id": "s", "from": 0, "to": 1, "add": [add]}))

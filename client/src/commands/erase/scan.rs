@@ -62,11 +62,13 @@ pub(super) fn scan(client: &Client, path: &str, mut body: Value, report: &mut Va
             report["residue"][kind] = json!(sum);
         }
         add_lists(report, &page);
+        add_sources(report, &page);
         if page["other_authors"].is_array() {
             report["other_authors"] = page["other_authors"].take();
         }
         if page["next"].is_null() {
-            report["nothing_matched"] = json!(COUNTS.iter().all(|name| report[name] == 0));
+            report["nothing_matched"] =
+                json!(COUNTS.iter().all(|name| report[name] == 0) && report.get("sources").is_none());
             return Ok(());
         }
         eprintln!(
@@ -74,6 +76,18 @@ pub(super) fn scan(client: &Client, path: &str, mut body: Value, report: &mut Va
             report["memories"], report["turns"]
         );
         body["after"] = page["next"].take();
+    }
+}
+
+fn add_sources(report: &mut Value, page: &Value) {
+    let mut all = report["sources"].as_array().cloned().unwrap_or_default();
+    for source in page["sources"].as_array().into_iter().flatten() {
+        if !all.contains(source) {
+            all.push(source.clone());
+        }
+    }
+    if !all.is_empty() {
+        report["sources"] = json!(all);
     }
 }
 
@@ -116,6 +130,13 @@ pub(super) fn findings(report: &Value) -> String {
             Some(_) => "Nothing matched. Check the spelling; an author of another site is site:SITE/key:ID here.\n",
             None => "Nothing matched. Check the spelling.\n",
         };
+    }
+    if let Some(sources) = report["sources"].as_array() {
+        text += "These sources of documents belong to their projects, and stay without the importer's name:\n";
+        let rows = sources
+            .iter()
+            .map(|source| vec![cell(&source["project"]), cell(&source["source"])]);
+        text += &table(&["PROJECT", "SOURCE"], &Vec::from_iter(rows));
     }
     if let Some(removed) = report["removed"].as_array() {
         let verb = if report["dry_run"] == true { "would go" } else { "went" };

@@ -9,9 +9,11 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use waggle_config::limits::UPLOAD_BYTES_MAX;
 use waggle_formats::foreign::{Format, Skipped};
+use waggle_formats::vault::documents::Source as DocumentSource;
 
 use super::How;
 use super::destination::Destination;
+use super::documents;
 use super::logs::{self, Folder};
 use super::progress::Progress;
 use super::report::{check_complete, lines};
@@ -34,6 +36,7 @@ pub(super) const UNKNOWN_FORMAT: &str = "the format was not recognised; `waggle 
 const NO_CONVERSATION: &str = "--session-id is for conversations, and this file contains memories";
 
 #[derive(clap::Args)]
+#[command(group = clap::ArgGroup::new("asks").args(["find_logs", "source"]))]
 pub struct Import {
     /// A file that `waggle export` or the original Waggle wrote; a Markdown note or vault (folder or ZIP); an export of mem0,
     /// ai-memory, Letta or the MCP memory server; a log of Claude Code, Codex, Gemini CLI, Cursor, Pi, Cline, OpenCode,
@@ -44,14 +47,17 @@ pub struct Import {
     /// Import the logs of the installed coding clients, after a preview.
     #[arg(long, conflicts_with_all = ["file", "tenant_id"])]
     find_logs: bool,
-    /// Import the logs that were found without asking.
-    #[arg(long, requires = "find_logs", conflicts_with = "file")]
+    /// Import the logs that were found without asking. With --source, go on although most of its pages would go.
+    #[arg(long, requires = "asks")]
     yes: bool,
     #[command(flatten)]
     how: How,
-    /// Make a folder of Markdown and text files searchable by section.
+    /// Make a folder of documents, or one of them, searchable by section.
     #[arg(long, requires = "project", conflicts_with_all = ["find_logs", "per_user", "tenant_id"])]
     documents: bool,
+    /// Make the project's source of this name match the folder, from any machine. Missing files go to the trash.
+    #[arg(long, value_name = "NAME", requires = "documents", value_parser = crate::commands::source::source_name)]
+    source: Option<String>,
     /// Put the memories of each user of a mem0 export where the SDKs look for that `user_id`.
     #[arg(long, requires = "project", conflicts_with = "find_logs")]
     per_user: bool,
@@ -156,17 +162,14 @@ fn import_path(path: &Path, args: Import, client: &Client) -> Result<Value> {
     if args.tenant_id.is_some() {
         return usage("--tenant-id applies only to Waggle's SQLite database, and this file is not one");
     }
-    if !args.documents
-        && let Some(folder) = Folder::of(path)
-    {
+    if args.documents {
+        return import_documents(path, &args, client);
+    }
+    if let Some(folder) = Folder::of(path) {
         return args.import_folder(&folder, client, args.how.dry_run);
     }
     let (progress, per_user) = (Progress::start(), args.how.project.as_deref().filter(|_| args.per_user));
-    let source = if args.documents {
-        source::open_documents(path, &progress)
-    } else {
-        source::open(path, per_user, &progress)
-    };
+    let source = source::open(path, per_user, &progress);
     let source = source.with_context(|| format!("read {}", path.display()))?;
     check_options(&source, &args)?;
     let run = |to: &Destination, dry_run: bool| {
@@ -221,6 +224,39 @@ fn import_path(path: &Path, args: Import, client: &Client) -> Result<Value> {
         unread.add("the file", "it has no message that could be read");
         unread.report(&mut report);
     }
+    report["readable_by"] = json!(to.unshared(client).unwrap_or_else(|| to.readers(&report)));
+    Ok(report)
+}
+
+fn import_documents(path: &Path, args: &Import, client: &Client) -> Result<Value> {
+    if args.session_id.is_some() || args.has_options_for_memories() {
+        return usage("documents take only --project, --source, --yes and --dry-run");
+    }
+    let request = documents::Request {
+        path,
+        source: DocumentSource {
+            project: args.how.project.clone().unwrap_or_default(),
+            name: args.source.clone().unwrap_or_default(),
+            folder: folder_name(path).unwrap_or_default(),
+        },
+        modified_at: modified_at(path),
+        dry_run: args.how.dry_run,
+        yes: args.yes,
+    };
+    let progress = Progress::start();
+    let send_vault = |upload: &Upload| {
+        let how = How {
+            project: args.how.project.clone(),
+            strategy: args.how.strategy.clone(),
+            ..args.how
+        };
+        send(path, (upload, false), how, client, &progress)
+    };
+    let mut report = documents::import(&request, client, &progress, send_vault)?;
+    let to = Destination {
+        project: args.how.project.clone(),
+        per_user: false,
+    };
     report["readable_by"] = json!(to.unshared(client).unwrap_or_else(|| to.readers(&report)));
     Ok(report)
 }

@@ -4,8 +4,10 @@ use anyhow::Result;
 use serde_json::Value;
 
 use crate::failure::{self, Failure};
-use crate::output::decode;
+use crate::output::{cell, decode};
 use crate::responses::{ImportConflicts, ImportReport};
+
+const QUOTED_CHARS_MAX: usize = 120;
 
 /// Fails if text that should have been stored was not.
 pub fn check_complete(report: &Value) -> Result<()> {
@@ -28,11 +30,12 @@ pub fn check_complete(report: &Value) -> Result<()> {
 pub fn lines(report: &Value) -> String {
     let mut text = String::new();
     for (key, value) in report.as_object().into_iter().flatten() {
-        if !matches!(key.as_str(), "conflicts" | "renamed" | "losses" | "skipped") {
+        if !matches!(key.as_str(), "conflicts" | "renamed" | "losses" | "skipped") && !key.ends_with("_pages") {
             let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
             text.push_str(&format!("{key}: {value}\n"));
         }
     }
+    text += &of_source(report);
     let ImportConflicts { conflicts } = decode(report).unwrap_or_default();
     // `check_complete` reports a malformed response.
     let report: ImportReport = decode(report).unwrap_or_default();
@@ -59,6 +62,33 @@ pub fn lines(report: &Value) -> String {
         text.push_str(&format!("conflict: {}\n", words.join(" ")));
     }
     text
+}
+
+/// What became of the pages of a named source, and of people's corrections in them.
+fn of_source(report: &Value) -> String {
+    let listed = |name: &str| report[name].as_array().into_iter().flatten();
+    let mut lines = Vec::new();
+    lines.extend(listed("removed_pages").map(|path| format!("to the trash: {}", cell(path))));
+    lines.extend(listed("returned_pages").map(|path| format!("back from the trash: {}", cell(path))));
+    lines.extend(
+        listed("renamed_pages").map(|page| format!("renamed: {} to {}", cell(&page["from"]), cell(&page["to"]))),
+    );
+    for conflict in listed("conflicts").filter(|_| report["source"].is_string()) {
+        let correction = conflict["current"].as_str().map(|text| {
+            let own = text
+                .strip_prefix(&cell(&conflict["path"]))
+                .and_then(|rest| rest.split_once('\n'));
+            let start: String = own
+                .map_or(text, |(_, own)| own)
+                .chars()
+                .take(QUOTED_CHARS_MAX)
+                .collect();
+            format!(" (the correction: {start:?})")
+        });
+        let [path, hint] = ["path", "hint"].map(|name| cell(&conflict[name]));
+        lines.push(format!("{path}: {hint}{}", correction.unwrap_or_default()));
+    }
+    lines.iter().flat_map(|line| [line, "\n"]).collect()
 }
 
 #[cfg(test)]

@@ -47,7 +47,7 @@ pub(super) struct Upload {
 }
 
 impl Upload {
-    fn of(file: File, format: &'static str) -> Self {
+    pub(super) fn of(file: File, format: &'static str) -> Self {
         Self {
             file,
             format,
@@ -68,7 +68,7 @@ pub(super) fn open(path: &Path, per_user: Option<&str>, progress: &Progress) -> 
         .any(|known| extension.eq_ignore_ascii_case(known))
         || super::cursor_rules::path_of(&path.to_string_lossy()).is_some();
     if path.is_dir() {
-        let (file, skipped) = vault::pack(path, false, progress)?;
+        let (file, skipped) = vault::pack(path, progress)?;
         return Ok(Source::Upload(Upload {
             skipped,
             ..Upload::of(file, "vault")
@@ -119,19 +119,6 @@ pub(super) fn open(path: &Path, per_user: Option<&str>, progress: &Progress) -> 
             ..Upload::of(decoded, "auto")
         }),
     })
-}
-
-pub(super) fn open_documents(path: &Path, progress: &Progress) -> Result<Source> {
-    let (file, skipped) = if path.is_dir() {
-        vault::pack(path, true, progress)?
-    } else {
-        (vault::pack_document(path)?, Skipped::default())
-    };
-    Ok(Source::Upload(Upload {
-        skipped,
-        has_documents: true,
-        ..Upload::of(file, "vault")
-    }))
 }
 
 fn convert(text: &mut File, detected: Detected, per_user: Option<&str>) -> Result<Upload> {

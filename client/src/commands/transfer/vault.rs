@@ -8,34 +8,24 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, bail, ensure};
 use waggle_domain::base::encoding::{LineEndings, decode};
 use waggle_formats::foreign::Skipped;
-use waggle_formats::vault::{
-    ArchiveError, ArchiveLimits, BASE_PATH, FILE_BYTES_MAX, Packer, belongs, document_path, is_note, original_path,
-};
+use waggle_formats::vault::{ArchiveError, ArchiveLimits, BASE_PATH, FILE_BYTES_MAX, Packer, belongs, is_note};
 
 use super::cursor_rules;
 use super::progress::Progress;
+use super::source::Upload;
 
 /// Deepest folder below the vault.
-const DEPTH_MAX: usize = 32;
+pub(super) const DEPTH_MAX: usize = 32;
 /// The gateway's limit for the merge base.
 const BASE_BYTES_MAX: usize = 128 << 20;
 
 /// Packs the readable notes of a folder and names the other files.
-pub(super) fn pack(folder: &Path, has_documents: bool, progress: &Progress) -> Result<(File, Skipped)> {
-    let mut found = Found {
-        has_documents,
-        ..Found::default()
-    };
+pub(super) fn pack(folder: &Path, progress: &Progress) -> Result<(File, Skipped)> {
+    let mut found = Found::default();
     found.collect(folder, "", 0)?;
-    let Found {
-        mut files, mut skipped, ..
-    } = found;
+    let Found { mut files, mut skipped } = found;
     files.sort();
-    let wanted = if has_documents { "Markdown or text" } else { ".md" };
-    ensure!(
-        files.iter().any(|(path, _)| path != BASE_PATH),
-        "it has no {wanted} file"
-    );
+    ensure!(files.iter().any(|(path, _)| path != BASE_PATH), "it has no .md file");
     let mut packer = packer()?;
     for (index, (path, place)) in files.iter().enumerate() {
         progress.step(&format!("packing note {} of {}", index + 1, files.len()), None);
@@ -45,7 +35,7 @@ pub(super) fn pack(folder: &Path, has_documents: bool, progress: &Progress) -> R
         }
         match read_note(place) {
             Ok(text) => packer.put(path, &text)?,
-            Err(error) => skipped.add(original_path(path), &error.to_string()),
+            Err(error) => skipped.add(path, &error.to_string()),
         }
     }
     Ok((finish(packer)?, skipped))
@@ -60,19 +50,25 @@ pub(super) fn pack_note(note: &Path) -> Result<File> {
     finish(packer)
 }
 
-/// Packs one document under the name that it has in its folder's archive.
-pub(super) fn pack_document(file: &Path) -> Result<File> {
-    let name = file.file_name().unwrap_or_default().to_string_lossy();
-    let path = document_path(&name).unwrap_or_else(|| name.into_owned());
-    // A mistyped folder should not be called a file of the wrong kind.
-    file.metadata()?;
-    ensure!(
-        is_note(&path),
-        "it is neither Markdown nor plain text; convert or unpack it first"
-    );
+/// Packs files of a folder of documents, which are given with their paths in the archive.
+pub(super) fn upload_of_documents(files: &[(String, PathBuf)]) -> Result<Upload> {
     let mut packer = packer()?;
-    packer.put(&path, &read_note(file)?)?;
-    finish(packer)
+    for (path, place) in files {
+        packer.put(path, &read_packed(path, place).with_context(|| path.clone())?)?;
+    }
+    Ok(Upload {
+        has_documents: true,
+        ..Upload::of(finish(packer)?, "vault")
+    })
+}
+
+/// The text that an archive has under this path.
+pub(super) fn read_packed(path: &str, place: &Path) -> Result<String> {
+    if path == BASE_PATH {
+        read(place, BASE_BYTES_MAX)
+    } else {
+        read_note(place)
+    }
 }
 
 /// Whether the notes are an export, or say themselves which project they belong to.
@@ -91,7 +87,7 @@ pub(super) fn names_projects(path: &Path) -> bool {
         .any(|(path, place)| path == BASE_PATH || read_note(place).is_ok_and(names_one))
 }
 
-fn read_note(place: &Path) -> Result<String> {
+pub(super) fn read_note(place: &Path) -> Result<String> {
     let text = read(place, FILE_BYTES_MAX)?;
     let is_cursors = cursor_rules::path_of(&place.to_string_lossy()).is_some();
     Ok(if is_cursors {
@@ -111,7 +107,7 @@ fn finish(packer: Packer<BufWriter<File>>) -> Result<File> {
 }
 
 /// Line endings stay: an exported note is recognised by the hash of its text.
-fn read(place: &Path, bytes_max: usize) -> Result<String> {
+pub(super) fn read(place: &Path, bytes_max: usize) -> Result<String> {
     let mut bytes = Vec::new();
     File::open(place)?.take(bytes_max as u64 + 1).read_to_end(&mut bytes)?;
     ensure!(bytes.len() <= bytes_max, "has more than {bytes_max} bytes");
@@ -123,8 +119,6 @@ struct Found {
     /// The path in the vault, and the path on disk.
     files: Vec<(String, PathBuf)>,
     skipped: Skipped,
-    /// Text files count too.
-    has_documents: bool,
 }
 
 impl Found {
@@ -155,8 +149,6 @@ impl Found {
         let kind = entry.file_type()?;
         let file = if kind.is_dir() {
             format!("{path}/note.md")
-        } else if let Some(packed) = document_path(path).filter(|_| self.has_documents) {
-            packed
         } else {
             cursor_rules::path_of(path).unwrap_or_else(|| path.to_owned())
         };
@@ -183,10 +175,7 @@ mod tests {
     fn notes_and_the_base_are_packed_and_other_files_named() -> Result<()> {
         let folder = tempfile::tempdir()?;
         let progress = Progress::default();
-        assert!(
-            pack(folder.path(), false, &progress).is_err(),
-            "an empty folder is no vault"
-        );
+        assert!(pack(folder.path(), &progress).is_err(), "an empty folder is no vault");
         for path in [
             "a/b.md",
             "a/c.png",
@@ -206,7 +195,7 @@ mod tests {
         let paths: Vec<&str> = found.files.iter().map(|(path, _)| path.as_str()).collect();
         assert_eq!(paths, [".waggle/vault.json", "a/b.md", "latin.md"]);
 
-        let (zip, skipped) = pack(folder.path(), false, &progress)?;
+        let (zip, skipped) = pack(folder.path(), &progress)?;
         assert!(waggle_formats::vault::is_zip_of_notes(zip)?);
         let mut report = json!({});
         skipped.report(&mut report);

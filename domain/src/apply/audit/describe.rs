@@ -123,6 +123,14 @@ fn of_command(command: &Command) -> Option<Activity> {
             curation(&notes.curate, &notes.changes).count("changed", notes.changes.len() as u64)
         }
         Command::UndoCuration(undo) => Activity::new("curation.undone", "delete", "node").on(&undo.memories),
+        Command::ChangeSections(change) if change.size() == change.removed.len() => {
+            Activity::new("graph.node.deleted", "delete", "node").on(&change.removed)
+        }
+        Command::ChangeSections(change) => Activity::new("import.applied", "create", "graph")
+            .count("nodes", (change.remember.memories.len() + change.returned.len()) as u64)
+            .count("changed", change.revised.len() as u64)
+            .count("retired", change.ended.len() as u64)
+            .count("removed", change.removed.len() as u64),
         Command::SplitAlias(_) => Activity::new("graph.node.split", "update", "node"),
         Command::UpdateLink(update) => Activity::new("graph.relationship.updated", "update", "edge").on([update.id]),
         Command::DeleteLink { id, .. } => Activity::new("graph.relationship.deleted", "delete", "edge").on([id]),

@@ -101,6 +101,7 @@ impl Records<'_, '_> {
             let project = memory.scope.project_key();
             if sharing.of_project(&project).receive {
                 delete::mark_sources(self.tx, &memory);
+                crate::apply::sections::note_peers_deletion(self.tx, &memory);
                 crate::apply::clear::mark(self.tx, ErasedId::of_statement(&project, memory.statement.exact));
             }
         }

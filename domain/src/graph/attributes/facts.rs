@@ -11,6 +11,7 @@ use crate::base::id::{MemoryId, Principal};
 use crate::base::statement::Fingerprint;
 use crate::base::time::Millis;
 use crate::graph::memory::Memory;
+use crate::graph::section::Place;
 
 const PREFIX: &str = "\0line_";
 /// A digest of the label and content to which the next four belong.
@@ -288,12 +289,12 @@ fn wording(label: &str, content: &str) -> String {
 
 /// Numbers are written with the letters `a` to `p` as hexadecimal digits. A site of format 6 searches every entry as if a user
 /// had written it, and its rules for card or telephone numbers must not match.
-fn to_letters(number: u64) -> String {
+pub(crate) fn to_letters(number: u64) -> String {
     let digits = (0..16).rev().map(|place| ((number >> (4 * place)) & 0xf) as u8);
     digits.map(|digit| char::from(b'a' + digit)).collect()
 }
 
-fn from_letters(text: &str) -> Option<u64> {
+pub(crate) fn from_letters(text: &str) -> Option<u64> {
     if text.len() != 16 || !text.bytes().all(|letter| (b'a'..=b'p').contains(&letter)) {
         return None;
     }
@@ -324,11 +325,11 @@ fn parse_writer(text: &str) -> Principal {
     Principal(String::from_utf8_lossy(&bytes).into_owned())
 }
 
-pub(super) fn format_time(at: Millis) -> String {
+pub(crate) fn format_time(at: Millis) -> String {
     to_letters(at.0.cast_unsigned())
 }
 
-pub(super) fn parse_time(text: &str) -> Option<Millis> {
+pub(crate) fn parse_time(text: &str) -> Option<Millis> {
     // Year 1 to year 9999, like every other time.
     let millis = from_letters(text)?.cast_signed();
     (-62_135_596_800_000..=253_402_300_799_999)
@@ -357,6 +358,7 @@ pub fn is_bookkeeping(stored: &str) -> bool {
         }
         Some((CONTINUED_IN | COPY_OF | ALSO_FOR, value)) => value.parse::<MemoryId>().is_ok(),
         Some((OWNER, value)) => value == NOBODY || is_digest(value),
+        Some((super::SECTION, value)) => Place::parse(value).is_some(),
         Some((STANDING, value)) => Standing::parse(value).is_some(),
         Some((WRITER | COPIED_WRITER, _) | (SHORTENED, "true")) => true,
         _ => false,

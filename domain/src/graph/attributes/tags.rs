@@ -4,7 +4,10 @@
 //! From format 6, a caller's tag with such a spelling is stored in the [`extension`], so that it is never taken for an attribute.
 
 use super::extension::{self, OWN_TAG};
-use super::{AUDIENCE, Category, FOLDER, MemoryAttributes, NARROWING, Placement, Provenance, facts};
+use super::{
+    AUDIENCE, Category, DOCUMENT, FOLDER, MemoryAttributes, NARROWING, PAGE_STATUS, Placement, Provenance, SECTION,
+    SOURCE, facts,
+};
 use crate::base::format::FormatVersion;
 use crate::base::kind::Role;
 
@@ -162,6 +165,18 @@ pub(crate) fn add_audience(stored: &mut Vec<String>) {
         stored.push(extension::entry(AUDIENCE, super::TEAM));
         stored.sort();
     }
+}
+
+/// Whether an entry ties a memory to a page that imports keep up to date.
+#[doc(hidden)]
+pub fn is_of_place(tag: &str) -> bool {
+    matches!(key_of(tag), Some(SECTION | SOURCE | PAGE_STATUS))
+}
+
+/// Whether it does that, or names the document.
+#[doc(hidden)]
+pub fn is_of_document(tag: &str) -> bool {
+    is_of_place(tag) || key_of(tag) == Some(DOCUMENT)
 }
 
 /// What a line keeps in another scope: its origin, its categories and its pin.

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 use split::Split;
 
+use super::sections;
 use crate::base::id::{EvidenceId, MemoryId, Principal};
 use crate::base::time::Millis;
 use crate::governance::erasure::{Contribution, ErasedEdits};
@@ -114,7 +115,15 @@ pub(super) fn is_own_alias(sources: &Sources, alias: &Alias, is_author: &dyn Fn(
 }
 
 pub(crate) fn without(rows: TenantRows<'_>, sources: &Sources, erased: &Contribution) -> Remainder {
-    remainder(rows, sources, erased, &inherited::erased_fields(rows, sources, erased))
+    let inherited = inherited::erased_fields(rows, sources, erased);
+    if !sections::belongs_to_project(rows, sources) {
+        return remainder(rows, sources, erased, &inherited);
+    }
+    // Its first wording is the source's, whoever imported that.
+    let later = Contribution::new(erased.edits.clone(), erased.evidence.clone(), false);
+    let mut left = remainder(rows, sources, &later, &inherited);
+    sections::without_importer(rows, sources, erased, &mut left);
+    left
 }
 
 fn remainder(
@@ -128,6 +137,7 @@ fn remainder(
             sources,
             erased,
             has_unknown_writer: conflict_copy::has_unknown_writer(rows, sources),
+            is_of_project: sections::belongs_to_project(rows, sources),
         },
         sources.memory.clone(),
         sources.versions.clone(),

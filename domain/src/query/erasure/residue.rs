@@ -114,6 +114,7 @@ impl Search<'_> {
             | Row::Usage(_)
             | Row::Retention(_)
             | Row::Charge(_)
+            | Row::Section(_)
             | Row::Mark => None,
             // No tenant has these.
             Row::Stamp(_)

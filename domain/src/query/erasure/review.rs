@@ -139,6 +139,9 @@ impl Search<'_> {
             goes
         } else if self.names().all(|name| matches!(name, Name::Project(_))) {
             false
+        } else if !goes && super::sections::is_projects_text(rows, sources) {
+            // Its words are the file's, and the report names its source.
+            false
         } else {
             let is_concerned = is_changed || self.appears_in(sources);
             (is_concerned && (self.has_others(rows, sources) || may_differ_at_a_peer(rows, sources)))

@@ -59,6 +59,12 @@ pub(crate) struct ListToReview {
 }
 
 output! {
+    pub(crate) struct KeptSource {
+        project: String,
+        /// Absent if the caller cannot read the project.
+        source?: String,
+    }
+
     /// What one call selected.
     pub(crate) struct ErasedPage {
         tenant_id: String,
@@ -74,6 +80,8 @@ output! {
         review?: Vec<String>,
         /// Memories that go, and may have somebody else's work. An earlier page may have listed one under `review`.
         removed?: Vec<String>,
+        /// The sources of documents that stay without their erased importer's name.
+        sources?: Vec<KeptSource>,
         /// The other credentials of the author's person, which are erased too.
         other_authors?: Vec<String>,
         /// Null at the end of the scan.
@@ -215,6 +223,10 @@ pub(crate) async fn erase(cx: &Context<'_>, tenant: &TenantId, mut request: wire
         residue: (!reply.residue.is_empty()).then(|| reply.residue.into_iter().collect()),
         review: ids(&reply.review),
         removed: ids(&reply.removed),
+        sources: Vec::from_iter(reply.sources.into_iter().map(|kept| KeptSource {
+            project: kept.project,
+            source: kept.name,
+        })),
         other_authors,
         next: Some(reply.next_cursor).filter(|next| !next.is_empty()),
     }))

@@ -79,7 +79,7 @@ impl Document {
             tags: memory
                 .tags
                 .iter()
-                .filter(|tag| !facts::is_fact(tag))
+                .filter(|tag| !facts::is_fact(tag) && !tags::is_of_place(tag))
                 .cloned()
                 .chain(super::metadata_tags(&memory.metadata))
                 .chain([format!("{AUTHOR}{}", memory.author)])

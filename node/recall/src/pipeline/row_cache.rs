@@ -9,6 +9,7 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::graph::episode::without_recalled;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::transcript::Turn;
+use waggle_domain::query::sections::Written;
 use waggle_domain::state::curation::is_extracted;
 
 use super::request::Context;
@@ -49,12 +50,13 @@ impl Context<'_> {
     }
 
     /// A memory's place in the order of time: when it was last stated. A sentence that dates what it tells of, as "I moved in
-    /// 2020" does, stays at that date.
+    /// 2020" does, stays at that date. A section is as old as its page, and an undated one is later than nothing.
     pub(super) fn time_of(&self, memory: &Memory) -> Millis {
-        if memory.valid_from_stated && is_extracted(memory) {
-            memory.valid_from
-        } else {
-            self.rows.last_stated(memory)
+        match self.rows.written(memory) {
+            Some(Written::At(date)) => date,
+            Some(Written::Undated) => Millis(0),
+            None if memory.valid_from_stated && is_extracted(memory) => memory.valid_from,
+            None => self.rows.last_stated(memory),
         }
     }
 

@@ -86,6 +86,8 @@ struct Page<'a> {
     found: BTreeSet<MemoryId>,
     /// Memories and turns that are shown, on this page or an earlier one.
     placed: BTreeSet<Item>,
+    /// What the sections among them say, so that equal copies of a page count once.
+    sections: BTreeSet<[String; 4]>,
     /// Turns that are not shown, but whose memory or other side is.
     represented: BTreeSet<TurnId>,
     /// Memories and exchanges so far, without repeats.
@@ -114,6 +116,7 @@ impl<'a> Page<'a> {
             seeds: memories.clone().take(SEEDS_MAX).collect(),
             found: memories.take(limit).collect(),
             placed: BTreeSet::new(),
+            sections: BTreeSet::new(),
             represented: BTreeSet::new(),
             rank: 0,
             deferred: VecDeque::new(),
@@ -257,6 +260,9 @@ impl<'a> Page<'a> {
             return;
         };
         self.placed.insert(hit.item);
+        if copy_key(&memory).is_some_and(|key| !self.sections.insert(key)) {
+            return;
+        }
         // A line and its copy for every repository are one hit.
         if let Some(copy) = cx.rows.line(&memory).continuation()
             && cx.request.recorded_by().is_none()
@@ -380,6 +386,22 @@ impl<'a> Page<'a> {
             }
         }
     }
+}
+
+/// All that a section says except its path. One that has ended or is in a conflict is shown for itself.
+fn copy_key(memory: &Memory) -> Option<[String; 4]> {
+    let attributes = memory.attributes();
+    let path = attributes.document()?;
+    let text = memory.content.strip_prefix(path)?;
+    let status = attributes.page_status().unwrap_or_default();
+    // Without a heading, only its path tells what a section is about.
+    let name = if text.starts_with('\n') {
+        path.rsplit('/').next()?
+    } else {
+        ""
+    };
+    let key = [&memory.scope.project_key(), status, name, text].map(str::to_owned);
+    Some(key).filter(|_| memory.valid_to.is_none() && memory.open_conflict_count == 0)
 }
 
 fn memory_hit(cx: &Context<'_>, mut memory: Memory, matches: bool) -> Box<MemoryHit> {

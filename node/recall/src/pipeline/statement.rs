@@ -48,6 +48,7 @@ pub(super) struct Statement {
     pub(super) asserts: bool,
     /// Its memories have all ended.
     pub(super) retracted: bool,
+    is_section: bool,
     speaker: Option<String>,
     metadata: CallerMetadata,
     /// The text is analysed at most once, and only if a comparison needs it.
@@ -88,6 +89,7 @@ impl Statement {
             None => (source?.observed_at, said.clone(), !said.contains('?')),
         };
         Some(Self {
+            is_section: memory.as_ref().is_some_and(|memory| memory.attributes().is_document()),
             speaker,
             metadata: memory.as_ref().map(CallerMetadata::of).unwrap_or_default(),
             is_reply: !is_users && memory.is_none(),
@@ -112,9 +114,11 @@ impl Statement {
         })
     }
 
-    /// Whether the two are of different speakers or of different records, so that neither revises the other.
+    /// Whether the two are of different speakers or of different records, or are both sections, so that neither revises the other.
     pub(super) fn is_apart_from(&self, other: &Self) -> bool {
-        (!self.is_reply && self.speaker != other.speaker) || self.metadata.differs_from(&other.metadata)
+        (self.is_section && other.is_section)
+            || (!self.is_reply && self.speaker != other.speaker)
+            || self.metadata.differs_from(&other.metadata)
     }
 
     pub(super) fn terms(&self) -> &BTreeSet<String> {

@@ -5,7 +5,7 @@ mod project_names;
 mod restore_tenant;
 mod retention;
 pub(crate) mod selection;
-mod trash;
+pub(super) mod trash;
 
 use std::sync::Arc;
 

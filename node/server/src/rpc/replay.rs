@@ -12,7 +12,7 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::federation::RecordKey;
 use waggle_domain::governance::policy::Policies;
-use waggle_domain::graph::memory::{Evidence, TurnSpan};
+use waggle_domain::graph::memory::{Evidence, State, TurnSpan};
 use waggle_domain::graph::transcript::storage::Codec;
 use waggle_domain::graph::transcript::{Turn, settings};
 use waggle_domain::state::tables::typed::TenantRows;
@@ -73,6 +73,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ReplayRequest) -> Resu
             memory: rows
                 .memory(start)
                 .map(|memory| super::views::brief(rows, &memory, engine.now(rows)).0),
+            sections: sections_around(rows, start, request.sections_around, engine.now(rows)),
             depth_used: walk.depth_used,
             depth_cap: cap,
             walk_truncated: walk.truncated,
@@ -89,6 +90,34 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ReplayRequest) -> Resu
         Ok(reply)
     })
     .await
+}
+
+/// A section of a document with its neighbours, in the page's order. Empty for any other memory.
+fn sections_around(rows: TenantRows<'_>, id: MemoryId, each_side: u32, now: Millis) -> Vec<wire::Memory> {
+    let each_side = each_side.min(AROUND_MAX as u32) as usize;
+    let page = rows
+        .memory(id)
+        .map(|memory| rows.page_around(&memory))
+        .unwrap_or_default();
+    let Some(at) = page
+        .iter()
+        .position(|(key, _)| key.memory == id)
+        .filter(|_| each_side > 0)
+    else {
+        return Vec::new();
+    };
+    let near = page.iter().take(at + each_side + 1).skip(at.saturating_sub(each_side));
+    let mut shown = Vec::new();
+    for section in near.filter_map(|(key, _)| rows.memory(key.memory)) {
+        // What has replaced a neighbour stands in its place.
+        let successors = std::iter::successors(Some(section), |one| {
+            rows.resolved(one.superseded_by.filter(|_| one.id != id)?)
+        });
+        let current = successors.take(MEMORIES_MAX).last();
+        let current = current.filter(|one| one.id == id || one.state_at(now) != State::Closed);
+        shown.extend(current.map(|one| super::views::brief(rows, &one, now).0));
+    }
+    shown
 }
 
 fn depth_cap(policies: &Policies, project: &str) -> u32 {

@@ -4,7 +4,7 @@ mod copy;
 mod input;
 mod relocate;
 mod reply;
-mod rivals;
+pub(super) mod rivals;
 pub(super) mod supersede;
 
 use std::sync::Arc;

@@ -8,7 +8,9 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::federation::RecordKey;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::Memory;
+use waggle_domain::graph::section::Place;
 use waggle_domain::query::line::{Line, LineState};
+use waggle_domain::query::sections::Written;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire;
 pub(super) use waggle_recall::graph::{LINKS_READ_MAX, conflicts_at, similar_names};
@@ -48,7 +50,12 @@ pub(super) fn brief_with(rows: TenantRows<'_>, memory: &Memory, at: Millis, conf
     if let Some(sentence) = line.sentence() {
         sentence.clone_into(&mut view.content);
     }
-    view.said_at = Some(line.stated_at().0);
+    let written = rows.written(memory);
+    view.said_at = Some(match written {
+        Some(Written::At(date)) => date.0,
+        Some(Written::Undated) | None => line.stated_at().0,
+    });
+    view.is_undated = written == Some(Written::Undated);
     // Only a turn has a time zone.
     if memory.valid_from_stated || memory.confidence != Confidence::Explicit {
         let newest = rows
@@ -73,6 +80,10 @@ pub(super) fn brief_with(rows: TenantRows<'_>, memory: &Memory, at: Millis, conf
 
 fn add_origin(rows: TenantRows<'_>, memory: &Memory, line: &Line<'_>, view: &mut wire::Memory) {
     view.editor = line.editor().map(|editor| editor.0).unwrap_or_default();
+    // An import is no edit.
+    if Place::of(memory).is_some_and(|place| !place.is_edited(memory)) {
+        view.editor.clear();
+    }
     view.is_confirmed = line.has_stored_confirmation();
     view.origin_site = rows
         .origin_site(RecordKey::Memory(memory.id), &memory.author)

@@ -18,6 +18,8 @@ pub(super) struct Split<'a> {
     pub(super) erased: &'a Contribution,
     /// It is a conflict copy, and its first wording may be anybody's.
     pub(super) has_unknown_writer: bool,
+    /// It is a section of a project's source, so what an import changed is not the importer's.
+    pub(super) is_of_project: bool,
 }
 
 impl Split<'_> {
@@ -131,6 +133,9 @@ impl Split<'_> {
     }
 
     pub(super) fn is_erased_change(&self, version: &Version, after: &Fields) -> bool {
+        if self.is_of_project && version.reason == ChangeReason::Import && site_of(&version.replaced_by).is_none() {
+            return version.content != after.content && self.is_erased_text(&after.content) == Some(true);
+        }
         is_own_change(self.sources, version, &|author| {
             self.erased.edits.authors.contains(author)
         }) || self.takes_in_erased(version)

@@ -215,7 +215,8 @@ impl Search<'_> {
             || records.any(|record| residue::of_record(&record).iter().any(|text| self.matches(text)))
             || matches!(self, Self::Literal(literal) if is_derived(literal))
         {
-            return vec![Target::Memory(memory.id)];
+            let marks = self.marks_of_text(rows, sources);
+            return marks.into_iter().chain([Target::Memory(memory.id)]).collect();
         }
         let loses_its_turn = |source: &Source| {
             let turn = source

@@ -221,6 +221,8 @@ impl<'a> Restricted<'a> {
             // These IDs tell recall how much of a turn to leave out. The trash itself stays hidden.
             TenantKey::Removal(RemovalKey::Dependent(source, _)) => self.all.is_erased(*source),
             TenantKey::Removal(RemovalKey::Hidden(_)) => true,
+            // It has no text, and is read for a project that the reader has been checked for.
+            TenantKey::Section(_) => true,
             TenantKey::Held(id) if self.hides_restricted => {
                 !has_rules
                     && self

@@ -56,12 +56,14 @@ stores_no_text! {
     HistoryRequest,
     ListConflictsRequest,
     ListScopesRequest,
+    ListSourcesRequest,
     NoteUseRequest,
     PrepareWriteRequest,
     PrimeRequest,
     QueryRequest,
     ResolveHandlesRequest,
     RelatedRequest,
+    RemovePagesRequest,
     ReplayRequest,
     SplitAliasRequest,
     StatsRequest,
@@ -69,6 +71,17 @@ stores_no_text! {
     TimelineRequest,
     TopicsRequest,
     UpdateLinkRequest,
+}
+
+/// Its handler redacts each page once that is parsed, so that a comment or one refused page stops nothing.
+impl Redactable for wire::ImportPagesRequest {
+    fn destination(&self) -> Result<Destination, CallError> {
+        Ok(None)
+    }
+
+    fn redact(&mut self, _: &mut Pass<'_>, _: &str) -> Result<(), Error> {
+        Ok(())
+    }
 }
 
 fn in_scope(context: Option<&CallContext>, scope: Option<&wire::Scope>) -> Destination {

@@ -1,6 +1,6 @@
 //! The first half of `waggle erase`: selecting rows, removing them from the tables, and searching for residue.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -14,12 +14,13 @@ use waggle_domain::governance::erasure::record::Name;
 use waggle_domain::governance::erasure::{Step, Target};
 use waggle_domain::governance::permissions::Right;
 use waggle_domain::governance::repositories::Repositories;
+use waggle_domain::graph::section::Place;
 use waggle_domain::query::erasure::review::earlier_page;
 use waggle_domain::query::erasure::search::Found;
 use waggle_domain::query::erasure::select::{Cursor, memory_with_turns};
 use waggle_domain::state::tables::Row;
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_proto::wire::{EraseReply, EraseRequest, ErasureStatusReply};
+use waggle_proto::wire::{DocumentSource, EraseReply, EraseRequest, ErasureStatusReply};
 
 use super::command;
 use super::project_names::{self, ProjectNames};
@@ -79,9 +80,10 @@ pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<Erase
     let (mut reply, mut has_removed) = (EraseReply::default(), false);
     loop {
         let (scanning, reader) = (Arc::clone(&selection), caller.clone());
-        let (found, next) = call
+        let (found, kept, next) = call
             .read(move |_, rows| {
                 let (mut found, next) = scan(&scanning, rows, cursor, keyed, deadline)?;
+                let kept = kept_sections(rows, &reader, &found.targets);
                 // Who erases their own conversation is told only of what they can read.
                 let view = if request.own {
                     Some(reader.unprivileged_view(rows))
@@ -97,11 +99,11 @@ pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<Erase
                     found.review.retain(|id| project_of(id).is_some_and(may_read));
                     found.removed.retain(|id| project_of(id).is_some_and(may_read));
                 }
-                Ok((found, next))
+                Ok((found, kept, next))
             })
             .await?;
         let mut targets = found.targets;
-        count(&mut reply, &targets);
+        count(&mut reply, &targets, &kept);
         reply.review.extend(found.review.iter().map(|id| id.bytes().to_vec()));
         reply.removed.extend(found.removed.iter().map(|id| id.bytes().to_vec()));
         reply
@@ -261,14 +263,42 @@ async fn search(
     Ok(reply)
 }
 
-fn count(reply: &mut EraseReply, targets: &[Target]) {
+/// The sections that only lose their importer's name, with their sources.
+fn kept_sections(rows: TenantRows<'_>, reader: &Call, targets: &[Target]) -> BTreeMap<MemoryId, DocumentSource> {
+    let view = reader.unprivileged_view(rows);
+    let mut kept = BTreeMap::new();
+    for target in targets {
+        if let Target::Contribution(erased) = target
+            && let Some(memory) = rows.memory(erased.edits.memory)
+            && let Some(name) = memory.attributes().source()
+            && Place::of(&memory).is_some_and(|place| !place.is_edited(&memory))
+        {
+            let may_read = view.allows_project(Right::Read, &memory.scope.project);
+            let source = DocumentSource {
+                project: memory.scope.project.clone(),
+                name: if may_read { name.to_owned() } else { String::new() },
+                folder: String::new(),
+            };
+            kept.insert(memory.id, source);
+        }
+    }
+    kept
+}
+
+fn count(reply: &mut EraseReply, targets: &[Target], kept: &BTreeMap<MemoryId, DocumentSource>) {
+    for source in kept.values() {
+        if !reply.sources.contains(source) {
+            reply.sources.push(source.clone());
+        }
+    }
     // A conflict copy also names evidence of its original.
     let mut evidence = BTreeSet::new();
     for target in targets {
         match target {
             Target::Memory(_) | Target::Approval(_) | Target::Edits(_) => reply.memories += 1,
             Target::Contribution(erased) => {
-                reply.memories += u64::from(erased.is_origin || erased.evidence.is_empty());
+                let is_kept = kept.contains_key(&erased.edits.memory);
+                reply.memories += u64::from(!is_kept && (erased.is_origin || erased.evidence.is_empty()));
                 reply.evidence += erased.evidence.iter().filter(|id| evidence.insert(**id)).count() as u64;
             }
             Target::Evidence(_, ids) => reply.evidence += ids.len() as u64,
@@ -281,6 +311,7 @@ fn count(reply: &mut EraseReply, targets: &[Target]) {
             | Target::ProjectName(_)
             | Target::Closure(_)
             | Target::Curation(_)
+            | Target::Marks(_)
             | Target::Record(_) => {}
         }
     }

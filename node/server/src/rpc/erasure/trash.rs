@@ -134,7 +134,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TrashRequest) -> Resul
 }
 
 /// Applies the redaction rules that came after the deletion. A rule that refuses a text keeps it in the trash.
-async fn mask(call: &Call, ids: Vec<ErasedId>) -> Result<(), CallError> {
+pub(in crate::rpc) async fn mask(call: &Call, ids: Vec<ErasedId>) -> Result<(), CallError> {
     crate::guards::redaction::catch_up(call).await?;
     let read = call.read(move |engine, rows| {
         let (policies, mut changed) = (rows.policies(), Vec::new());

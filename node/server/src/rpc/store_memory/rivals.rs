@@ -21,11 +21,11 @@ const SUCCESSORS_MAX: usize = 1_000;
 
 type ProjectLock = tokio::sync::Mutex<()>;
 
-/// The projects in which an agent is replacing something now.
+/// The projects in which an agent is replacing something now, or an import is running.
 static LOCKS: Mutex<BTreeMap<(TenantId, String), Weak<ProjectLock>>> = Mutex::new(BTreeMap::new());
 
 /// Only the leader proposes, so its lock makes the check and the write one step.
-pub(super) async fn lock_project(call: &Call, scope: &Scope) -> OwnedMutexGuard<()> {
+pub(in crate::rpc) async fn lock_project(call: &Call, scope: &Scope) -> OwnedMutexGuard<()> {
     let lock = {
         let mut locks = LOCKS.lock();
         locks.retain(|_, lock| lock.strong_count() > 0);

@@ -1,0 +1,297 @@
+//! Decides which files are a source's pages. Nothing else does.
+
+use std::collections::BTreeSet;
+use std::fs::{self, DirEntry};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Result, bail, ensure};
+use waggle_formats::foreign::Skipped;
+use waggle_formats::vault::documents::{Syntax, is_draft, is_page};
+use waggle_formats::vault::{ArchiveError, ArchiveLimits, BASE_PATH, FILE_BYTES_MAX, belongs, document_path, is_note};
+
+use super::convert::Converter;
+use super::git;
+use crate::commands::source::Page;
+use crate::commands::transfer::progress::Progress;
+use crate::commands::transfer::{cursor_rules, vault};
+use crate::failure::{self, Failure};
+use crate::project::{relative, work_tree};
+
+/// The pages that are looked for beside a single file, to learn where its folder starts.
+const LOOKED_FOR_MAX: usize = 200;
+/// The pages that the refusal of an ambiguous file names.
+const NAMED_MAX: usize = 5;
+const NO_DOCUMENT: &str =
+    "is no document; those are Markdown, text, reStructuredText, AsciiDoc, HTML, PDF, .docx and .odt files";
+
+pub(super) struct File {
+    /// In the source.
+    pub(super) path: String,
+    pub(super) place: PathBuf,
+    pub(super) committed_at: Option<String>,
+}
+
+impl File {
+    /// The text that is sent.
+    pub(super) fn text(&self) -> Result<String> {
+        let text = match Converter::of(&self.path) {
+            Some(converter) => converter.convert(&self.place)?,
+            None => vault::read(&self.place, FILE_BYTES_MAX)?,
+        };
+        ensure!(
+            text.len() <= FILE_BYTES_MAX,
+            "has more than {FILE_BYTES_MAX} bytes of text; split it"
+        );
+        ensure!(!text.contains('\0'), "has a NUL character, so it is no text");
+        // As JSON, each would take six bytes.
+        Ok(text.replace(|c: char| c.is_control() && !c.is_whitespace(), " "))
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Chosen {
+    pub(super) pages: Vec<File>,
+    /// What is imported as a vault: the path in that, and the file.
+    pub(super) notes: Vec<(String, PathBuf)>,
+    /// Files and folders that are there, so that their pages stay.
+    pub(super) unreadable: Vec<String>,
+    pub(super) skipped: Skipped,
+    pub(super) is_folder: bool,
+    is_named: bool,
+    /// The cluster is in format 8.
+    has_pages: bool,
+    /// The paths that Git ignores. Those of folders end in `/`.
+    ignored: BTreeSet<String>,
+    /// Why Git could not say that.
+    git_error: Option<anyhow::Error>,
+    has_ignore_file: bool,
+}
+
+impl Chosen {
+    pub(super) fn of(path: &Path, is_named: bool, has_pages: bool, progress: &Progress) -> Result<Self> {
+        let whole = path.canonicalize()?;
+        let mut chosen = Self {
+            is_folder: whole.is_dir(),
+            is_named,
+            has_pages,
+            ..Self::default()
+        };
+        let folder = if chosen.is_folder {
+            &whole
+        } else {
+            whole.parent().unwrap_or(&whole)
+        };
+        progress.step("choosing files", None);
+        if chosen.is_folder {
+            chosen.add_root(folder)?;
+        } else {
+            // A link keeps the name under which it was given.
+            let name = path.file_name().unwrap_or_default().to_string_lossy();
+            ensure!(Syntax::of(&name).is_some(), "it {NO_DOCUMENT}");
+            chosen.add_file(&name, &whole)?;
+        }
+        if !chosen.pages.is_empty() && work_tree(folder).is_some() {
+            progress.step("reading the files' history", None);
+            let paths = BTreeSet::from_iter(chosen.pages.iter().map(|file| file.path.clone()));
+            let mut dates = git::last_changes(folder, &paths, !chosen.is_folder);
+            for file in &mut chosen.pages {
+                file.committed_at = dates.remove(&file.path).map(|at| at.to_string());
+            }
+        }
+        Ok(chosen)
+    }
+
+    fn add_root(&mut self, folder: &Path) -> Result<()> {
+        if let Some(root) = work_tree(folder) {
+            let mut above = folder.ancestors().take_while(|one| one.starts_with(root));
+            self.has_ignore_file = above.any(|one| one.join(".gitignore").exists());
+            self.ask_git(folder, "");
+        }
+        self.add_folder(folder, "", 0)?;
+        if let Some(error) = self.git_error.take().filter(|_| self.has_ignore_file) {
+            bail!("Git cannot tell which files it ignores, so nothing was imported: {error}");
+        }
+        if self.pages.is_empty() && self.notes.iter().all(|(path, _)| path == BASE_PATH) {
+            let mut report = serde_json::json!({});
+            self.skipped.report(&mut report);
+            let first = &report["skipped"][0];
+            match (first["place"].as_str(), first["reason"].as_str()) {
+                (Some(place), Some(reason)) => bail!("it has no Markdown or text file to import; {place} {reason}"),
+                _ => bail!("it has no Markdown or text file to import"),
+            }
+        }
+        Ok(())
+    }
+
+    fn ask_git(&mut self, folder: &Path, prefix: &str) {
+        match git::ignored(folder) {
+            Ok(paths) => self.ignored.extend(paths.iter().map(|path| format!("{prefix}{path}"))),
+            Err(error) => self.git_error = Some(error),
+        }
+    }
+
+    fn add_folder(&mut self, folder: &Path, prefix: &str, depth: usize) -> Result<()> {
+        ensure!(
+            depth <= vault::DEPTH_MAX,
+            "is more than {} folders deep",
+            vault::DEPTH_MAX
+        );
+        // A submodule has its own rules.
+        if depth > 0 && folder.join(".git").exists() {
+            self.ask_git(folder, prefix);
+        }
+        let mut entries = fs::read_dir(folder)?.collect::<Result<Vec<DirEntry>, _>>()?;
+        entries.sort_by_key(DirEntry::file_name);
+        for entry in &entries {
+            let path = format!("{prefix}{}", entry.file_name().to_string_lossy());
+            self.has_ignore_file |= entry.file_name() == ".gitignore";
+            if let Err(error) = self.add_entry(entry, &path, depth) {
+                let has_text = is_note(&path) || document_path(&path).is_some() || entry.file_type()?.is_dir();
+                if has_text {
+                    self.skipped.add(&path, &error.to_string());
+                } else {
+                    self.skipped.mention(&path, &error.to_string());
+                }
+                self.unreadable.push(path);
+            }
+            let files_max = ArchiveLimits::UPLOAD.files_max;
+            ensure!(
+                self.pages.len() + self.notes.len() <= files_max,
+                "it has more than {files_max} files"
+            );
+        }
+        Ok(())
+    }
+
+    /// Links are not followed: they could lead anywhere.
+    fn add_entry(&mut self, entry: &DirEntry, path: &str, depth: usize) -> Result<()> {
+        let kind = entry.file_type()?;
+        let inner = if kind.is_dir() {
+            format!("{path}/")
+        } else {
+            path.to_owned()
+        };
+        if matches!(belongs(&inner), Ok(false)) || entry.file_name() == ".git" {
+            return Ok(());
+        }
+        if self.ignored.contains(&inner) {
+            self.skipped.leave_out("ignored_by_git");
+            return Ok(());
+        }
+        if kind.is_dir() {
+            return self.add_folder(&entry.path(), &inner, depth + 1);
+        }
+        let as_rules = cursor_rules::path_of(path).or_else(|| (path == BASE_PATH).then(|| path.to_owned()));
+        let as_rules = as_rules.filter(|_| !self.is_named);
+        // Word keeps such a file beside each one that is open.
+        let is_lock = entry.file_name().to_string_lossy().starts_with("~$");
+        ensure!(
+            as_rules.is_some() || (Syntax::of(path).is_some() && !is_lock),
+            "{NO_DOCUMENT}"
+        );
+        ensure!(kind.is_file(), "is a link or another special file");
+        if let Some(packed) = as_rules {
+            vault::read_packed(&packed, &entry.path())?;
+            self.notes.push((packed, entry.path()));
+            return Ok(());
+        }
+        // A script that imports this folder has never uploaded such files, and must not begin with an upgrade.
+        let is_released = is_note(path) || document_path(path).is_some();
+        ensure!(
+            self.is_named || is_released,
+            "is read only with --source, or when it is imported alone"
+        );
+        self.add_file(path, &entry.path())
+    }
+
+    fn add_file(&mut self, path: &str, place: &Path) -> Result<()> {
+        if let Err(ArchiveError::Member { why, .. }) = belongs(&format!("{path}.md")) {
+            bail!("{why}");
+        }
+        let file = File {
+            path: path.to_owned(),
+            place: place.to_owned(),
+            committed_at: None,
+        };
+        let is_converted = Converter::of(path).is_some();
+        let text = if is_converted { String::new() } else { file.text()? };
+        if is_draft(path, &text) {
+            self.skipped.leave_out("draft");
+        } else if self.has_pages && (self.is_named || is_converted || is_page(path, &vault::read_note(place)?)) {
+            self.pages.push(file);
+        } else {
+            ensure!(!is_converted, "is read only once the cluster's upgrade is finalized");
+            self.notes.push((document_path(path).unwrap_or(file.path), file.place));
+        }
+        Ok(())
+    }
+}
+
+/// The path in the source of a file that is imported alone.
+pub(super) fn page_of_file(file: &Path, pages: &[Page]) -> Result<String> {
+    // Where most other pages lie around it, it is in a copy of the whole folder.
+    for root in file.ancestors().skip(1) {
+        let own = relative(root, file);
+        let others = Vec::from_iter(pages.iter().filter(|page| page.path != own).take(LOOKED_FOR_MAX));
+        let found = others.iter().filter(|page| root.join(&page.path).is_file()).count();
+        if 2 * found > others.len() {
+            return Ok(own);
+        }
+    }
+    let own = relative(Path::new(file.ancestors().last().unwrap_or(file)), file);
+    let shared = |page: &Page| {
+        page.path
+            .rsplit('/')
+            .zip(own.rsplit('/'))
+            .take_while(|(a, b)| a == b)
+            .count()
+    };
+    let most = pages.iter().map(shared).max().unwrap_or(0);
+    let best = Vec::from_iter(pages.iter().filter(|page| most > 0 && shared(page) == most));
+    match best.as_slice() {
+        [] => Ok(own.rsplit('/').next().unwrap_or_default().to_owned()),
+        [page] => Ok(page.path.clone()),
+        several => {
+            let paths = Vec::from_iter(several.iter().take(NAMED_MAX).map(|page| page.path.as_str()));
+            let what = format!(
+                "{} pages have this file's name, such as {}; nothing was changed",
+                several.len(),
+                paths.join(" and ")
+            );
+            let next = "put the file into a folder with the name of its page's folder, or import the whole folder";
+            Err(Failure::new(failure::USAGE, what).next(next).into())
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_single_file_finds_its_page_or_is_refused() -> Result<()> {
+        let home = tempfile::tempdir()?;
+        let paths = ["README.md", "hr/README.md", "hr/leave.md", "lunch.md"];
+        for path in paths {
+            let place = home.path().join("wiki").join(path);
+            fs::create_dir_all(place.parent().unwrap())?;
+            fs::write(place, "text")?;
+        }
+        let pages = paths.map(|path| Page {
+            path: path.to_owned(),
+            ..Page::default()
+        });
+        let page = |file: &str| page_of_file(&home.path().join(file), &pages).ok();
+        for (file, expected) in [
+            ("wiki/README.md", Some("README.md")),
+            ("wiki/it/README.md", Some("it/README.md")),
+            ("downloads/leave.md", Some("hr/leave.md")),
+            ("downloads/hr/README.md", Some("hr/README.md")),
+            ("downloads/new.md", Some("new.md")),
+            ("downloads/README.md", None),
+        ] {
+            assert_eq!(page(file).as_deref(), expected, "{file}");
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,85 @@
+//! Reads Word, OpenDocument, HTML and PDF files through programs on this machine.
+
+use std::fs::File;
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use tokio::process::Command;
+use waggle_formats::vault::FILE_BYTES_MAX;
+use waggle_formats::vault::documents::{compact, has_words};
+
+use super::program::{self, Ending};
+
+const INPUT_BYTES_MAX: u64 = 100 << 20;
+/// Embedded pictures and the padding of tables are much of what a converter writes.
+const OUTPUT_BYTES_MAX: usize = 16 * FILE_BYTES_MAX;
+const TIME_MAX: Duration = Duration::from_secs(60);
+/// An archive can unpack to far more than its size.
+const PANDOC_MEMORY: [&str; 3] = ["+RTS", "-M1024M", "-RTS"];
+/// Its exit code for an option that it does not know.
+const PANDOC_UNKNOWN_OPTION: i32 = 6;
+
+/// A file that has only pictures, such as a scan. Importing it again would not help.
+#[derive(Debug, thiserror::Error)]
+#[error("has no text, so it may be a scan; run text recognition on it first")]
+pub(super) struct NoText;
+
+#[derive(Clone, Copy)]
+pub(super) enum Converter {
+    /// With the name of its reader.
+    Pandoc(&'static str),
+    PdfToText,
+}
+
+impl Converter {
+    pub(super) fn of(path: &str) -> Option<Self> {
+        Some(match path.rsplit_once('.')?.1.to_ascii_lowercase().as_str() {
+            "docx" => Self::Pandoc("docx"),
+            "odt" => Self::Pandoc("odt"),
+            "html" | "htm" => Self::Pandoc("html-native_divs-native_spans"),
+            "pdf" => Self::PdfToText,
+            _ => return None,
+        })
+    }
+
+    /// The file is its standard input, so no file's name can pass for an option or an address.
+    pub(super) fn convert(self, place: &Path) -> Result<String> {
+        let file = File::open(place)?;
+        ensure!(
+            file.metadata()?.len() <= INPUT_BYTES_MAX,
+            "has more than {} MiB",
+            INPUT_BYTES_MAX >> 20
+        );
+        let (name, package) = match self {
+            Self::Pandoc(_) => ("pandoc", "pandoc 2.15 or later"),
+            Self::PdfToText => ("pdftotext", "Poppler (poppler-utils)"),
+        };
+        let mut command = Command::new(name);
+        match self {
+            // A standalone document has its title, which Word keeps apart from the text.
+            Self::Pandoc(reader) => command.args(PANDOC_MEMORY).args([
+                "--sandbox",
+                "--standalone",
+                "--wrap=none",
+                "--to=gfm",
+                "--from",
+                reader,
+            ]),
+            // In the order in which it was written. Otherwise a table comes column by column, and no row keeps its values.
+            Self::PdfToText => command.args(["-raw", "-enc", "UTF-8", "-eol", "unix", "-", "-"]),
+        };
+        command.stdin(file);
+        let ending = program::run(command, TIME_MAX, OUTPUT_BYTES_MAX);
+        let output = match ending.map_err(|error| anyhow::anyhow!("was not converted: {name} {error}"))? {
+            Ending::Done(output) => output,
+            Ending::Cut(_) => bail!("has more than {FILE_BYTES_MAX} bytes of text; split it"),
+            Ending::Failed(Some(PANDOC_UNKNOWN_OPTION), _) if name == "pandoc" => bail!("needs {package}; upgrade it"),
+            Ending::Failed(_, why) => bail!("was not converted: {name} says {why}"),
+            Ending::NotInstalled => bail!("needs {name}; install {package} on this machine"),
+        };
+        let text = compact(&String::from_utf8(output).context("was not converted to text")?);
+        ensure!(has_words(&text), NoText);
+        Ok(text)
+    }
+}

@@ -1,0 +1,91 @@
+//! What an erasure does differently to the sections of documents. From format 8.
+
+use super::contribution::{NOBODY, Remainder};
+use super::search::Search;
+use crate::base::format::FormatVersion;
+use crate::base::id::{ErasedId, Principal};
+use crate::governance::erasure::{Contribution, Target};
+use crate::graph::attributes::{extension, facts, tags};
+use crate::graph::memory::Memory;
+use crate::graph::section::{Place, is_keeper, mark_of_erased_text, sentences};
+use crate::query::ownership::Sources;
+use crate::state::tables::typed::TenantRows;
+
+/// Whether a memory is a section of a source that belongs to its project.
+pub(super) fn belongs_to_project(rows: TenantRows<'_>, sources: &Sources) -> bool {
+    sources.all.iter().any(|source| is_keeper(&source.evidence.author))
+        && sources.memory.attributes().source().is_some()
+        && rows.format() >= FormatVersion::EIGHTH
+}
+
+/// Whether it also has its file's words, of which none is an importer's.
+pub(super) fn is_projects_text(rows: TenantRows<'_>, sources: &Sources) -> bool {
+    let memory = &sources.memory;
+    belongs_to_project(rows, sources) && Place::of(memory).is_some_and(|place| !place.is_edited(memory))
+}
+
+/// Completes what remains of such a section: it keeps its place and its file's words, and loses the erased names.
+pub(super) fn without_importer(rows: TenantRows<'_>, sources: &Sources, erased: &Contribution, left: &mut Remainder) {
+    let old = &sources.memory;
+    let nobody = Principal(NOBODY.to_owned());
+    if is_projects_text(rows, sources) {
+        left.memory.label.clone_from(&old.label);
+        left.memory.content.clone_from(&old.content);
+        left.lacks_wording = false;
+    }
+    left.memory.tags.retain(|tag| !tags::is_of_document(tag));
+    let of_document = old.tags.iter().filter(|tag| tags::is_of_document(tag));
+    left.memory.tags.extend(of_document.cloned());
+    left.memory.tags.sort();
+    if erased.is_origin {
+        left.memory.author = nobody.clone();
+    }
+    for version in &mut left.versions {
+        if erased.edits.authors.contains(&version.replaced_by) {
+            version.replaced_by = nobody.clone();
+        }
+    }
+}
+
+impl Search<'_> {
+    /// Marks the parts of a section that have the erased text, so that no import stores them again, whatever changes around them.
+    pub(super) fn marks_of_text(&self, rows: TenantRows<'_>, sources: &Sources) -> Option<Target> {
+        let memory = &sources.memory;
+        if rows.format() < FormatVersion::EIGHTH || !memory.attributes().is_document() {
+            return None;
+        }
+        let earlier = sources.versions.iter().map(|version| &version.content);
+        let mut parts = Vec::from_iter(own_texts(memory));
+        for content in earlier.chain([&memory.content]) {
+            let (label, body) = content.split_once('\n').unwrap_or(("", content));
+            parts.extend(label.split(" › "));
+            parts.extend(body.lines());
+            parts.extend(sentences::ranges(body).into_iter().filter_map(|range| body.get(range)));
+        }
+        let project = memory.scope.project_key();
+        let mut marks = Vec::new();
+        for part in parts.into_iter().filter(|part| self.matches(part)) {
+            marks.push(mark_of_erased_text(&project, part));
+        }
+        // A text that spans sentences is in none of them, so all of the section stays out.
+        let mut own_sentences = sentences::ranges(&memory.content).into_iter();
+        if own_sentences.any(|range| memory.content.get(range).is_some_and(|text| self.matches(text))) {
+            marks.push(ErasedId::of_searched_section(memory.id));
+        }
+        // Its body may be imported again if the text was only in an earlier version, or in what is marked around it.
+        let (label, body) = memory.content.split_once('\n').unwrap_or(("", &memory.content));
+        let is_in_label = label.split(" › ").any(|part| self.matches(part));
+        if !self.matches(&memory.content) || (is_in_label && !self.matches(body)) {
+            marks.push(ErasedId::of_erased_history(memory.id));
+        }
+        marks.sort();
+        marks.dedup();
+        marks.retain(|mark| !rows.is_erased(*mark));
+        (!marks.is_empty()).then_some(Target::Marks(marks))
+    }
+}
+
+fn own_texts(memory: &Memory) -> impl Iterator<Item = &str> {
+    let written = memory.tags.iter().filter(|tag| !facts::is_bookkeeping(tag));
+    written.map(|tag| extension::text(tag))
+}

@@ -1,0 +1,71 @@
+//! The sections of documents, by source and page.
+
+use crate::base::id::MemoryId;
+use crate::base::time::Millis;
+use crate::graph::attributes::facts::{LineFacts, Owner};
+use crate::graph::memory::Memory;
+use crate::graph::section::{Place, Presence, SectionKey, SectionRow};
+use crate::state::tables::typed::TenantRows;
+use crate::state::tables::{Row, TenantKey};
+
+/// When the words of a section were written, as far as its file tells.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Written {
+    At(Millis),
+    Undated,
+}
+
+impl TenantRows<'_> {
+    /// The rows of a project's sections, of one source's, or of one page's, in the order of their keys.
+    #[doc(hidden)]
+    pub fn sections(&self, project_key: &str, source: Option<u64>, page: Option<u64>) -> Vec<(SectionKey, SectionRow)> {
+        let bound = |number: u64, byte: u8| {
+            let memory = MemoryId::from_bytes([byte; 16]);
+            let key = SectionKey::new(project_key, source.unwrap_or(number), page.unwrap_or(number), memory);
+            TenantKey::Section(key)
+        };
+        let mut all = Vec::new();
+        for entry in self.range(bound(0, 0), bound(u64::MAX, 0xff), usize::MAX) {
+            if let (TenantKey::Section(key), Row::Section(row)) = entry {
+                all.push((key, *row));
+            }
+        }
+        all
+    }
+
+    /// The live sections of a memory's page, in their order. Empty if it has no place.
+    #[doc(hidden)]
+    pub fn page_around(&self, memory: &Memory) -> Vec<(SectionKey, SectionRow)> {
+        let Some(place) = Place::of(memory) else {
+            return Vec::new();
+        };
+        let mut all = self.sections(&memory.scope.project_key(), Some(place.source), Some(place.page));
+        all.retain(|(_, row)| row.presence == Presence::Live);
+        all.sort_by_key(|(_, row)| row.place.position);
+        all
+    }
+
+    /// `None` for a memory whose words are not a file's, which is as old as its last statement.
+    #[doc(hidden)]
+    pub fn written(&self, memory: &Memory) -> Option<Written> {
+        if !memory.attributes().is_document() {
+            return None;
+        }
+        let date = match Place::of(memory) {
+            Some(place) if place.is_edited(memory) => return None,
+            Some(place) => {
+                let mut date = place.date.max(place.revised_at);
+                for (_, row) in self.page_around(memory) {
+                    date = date.max(row.place.date);
+                }
+                date
+            }
+            // It was imported before format 8.
+            None if matches!(LineFacts::of(memory).owner, Some(Owner::File(_))) => {
+                Some(memory.valid_from).filter(|_| memory.valid_from_stated)
+            }
+            None => return None,
+        };
+        Some(date.map_or(Written::Undated, Written::At))
+    }
+}

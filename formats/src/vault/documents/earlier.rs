@@ -1,0 +1,347 @@
+//! Takes over what was imported without a source's name, or before format 8, with its corrections.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::graph::attributes::facts::{LineFacts, Owner};
+use waggle_domain::graph::memory::{Erased, Memory, State};
+use waggle_domain::graph::section::{Place, page_of, sentences, unnamed_source, wording_of};
+use waggle_language::deleted::{generations, is_deleted};
+
+use super::import::{Import, PageReport};
+use super::inventory::{Folder, origin_of, path_key};
+use super::known::{Correction, Known, withdrawal};
+use super::matching::{Matching, words};
+use super::page::{Page, earlier_note};
+use super::units::{digest_of_line, digest_of_sentence, essence, heading_of};
+use super::writes::read_section;
+use crate::vault::document::{Section, sections};
+use crate::vault::freeform::{WITHDRAWN_WHOLE, digest, first_id};
+use crate::waggle::fields::derived;
+
+/// A heading may have lost this many parts since format 7 imported it.
+const PARTS_LOST_MAX: u32 = 8;
+/// A shorter end of a text may begin the next unit by chance.
+const OVERLAP_BYTES_MIN: usize = 8;
+const TOMBSTONES_AT_ONCE: usize = 1_024;
+/// The sections of a source that are read to learn how old it is.
+const AGE_SAMPLE: usize = 64;
+
+/// The notes as which the file was imported whole, and which its sections replace.
+pub(super) fn whole_notes(import: &Import<'_>, page: &Page) -> Result<Vec<Memory>, String> {
+    let note = Folder::note_of(&import.source.folder, &page.file);
+    let ids = import.survey().whole_notes.get(&note).into_iter().flatten();
+    let notes = Vec::from_iter(ids.filter_map(|id| import.rows.memory(*id)));
+    let was_retired = notes.iter().any(|note| note.state_at(import.now) == State::Closed);
+    let was_deleted = notes.is_empty() && withdrawal(import.rows, first_id(&import.project, &note, "1")).is_some();
+    let has_sections = import.survey().unnamed.contains_key(&path_key(&page.file));
+    if (was_retired || was_deleted) && !has_sections {
+        return Err(WITHDRAWN_WHOLE.to_owned());
+    }
+    Ok(notes)
+}
+
+/// Adds the sections that the project has of a page which is new to this source.
+pub(super) fn take_over(import: &Import<'_>, page: &Page, matching: &mut Matching<'_>, report: &mut PageReport) {
+    let Import { source, rows, now, .. } = *import;
+    let survey = import.survey();
+    let unindexed = survey.unindexed.get(&source.page_of(&page.file)).into_iter().flatten();
+    for memory in unindexed.filter_map(|id| rows.memory(*id)) {
+        let place = Place::of(&memory).unwrap_or_default();
+        matching
+            .known
+            .push(Known::gone(memory.id, place, None).with(memory, now));
+    }
+    if source.is_named() {
+        let of_folder = import.known_of(unnamed_source(&source.folder), page_of(&page.file, false));
+        matching.known.extend(of_folder);
+    }
+    report.has_copy = survey.named_pages.contains(&page_of(&page.file, true));
+    for (folder, (_, ids)) in survey.unnamed.get(&path_key(&page.file)).into_iter().flatten() {
+        let unclaimed = ids.iter().filter(|id| !import.claimed.contains(id));
+        let memories = Vec::from_iter(unclaimed.filter_map(|id| rows.memory(*id)));
+        let is_own = folder.is(&source.folder, &page.file);
+        let is_taken = is_own || (source.is_named() && is_copy(page, &memories));
+        if !is_taken {
+            report.has_copy = true;
+            continue;
+        }
+        match folder {
+            Folder::Placed { .. } if is_own => {}
+            Folder::Placed { source, page } => matching.known.extend(import.known_of(*source, *page)),
+            Folder::Earlier(_) => add_earlier(import, page, memories, matching),
+        }
+    }
+}
+
+/// Whether the sections from another folder are an earlier state of this page, and not a page with the same name.
+fn is_copy(page: &Page, memories: &[Memory]) -> bool {
+    let old = BTreeSet::from_iter(memories.iter().flat_map(|memory| words(&memory.content)));
+    let new = words(&format!("\n{}", page.raw));
+    !old.is_empty() && 3 * (&old & &new).len() >= 2 * old.len()
+}
+
+fn divided(page: &Page) -> Vec<Section> {
+    earlier_note(&page.file, &page.raw).map_or_else(Vec::new, |note| sections(&note))
+}
+
+/// A section that was corrected or pinned keeps the range that has its imported text. The others are divided anew.
+fn add_earlier(import: &Import<'_>, page: &Page, memories: Vec<Memory>, matching: &mut Matching<'_>) {
+    let present = BTreeMap::from_iter(divided(page).into_iter().map(|one| (digest(&one.content), one.content)));
+    let whole = squeezed(&page.raw);
+    for memory in memories {
+        let Some(origin) = origin_of(&memory) else { continue };
+        // Redaction also makes a text differ from its digest.
+        let is_own = matches!(LineFacts::of(&memory).owner, Some(Owner::File(_)));
+        let is_edited = digest(&memory.content) != origin.text && !is_own;
+        let mut imported = memory.content.clone();
+        if is_edited {
+            let versions = import.rows.versions(memory.id, Memory::VERSIONS_KEPT_MAX as usize);
+            let mut earlier = versions.into_iter().map(|version| version.content);
+            let known = present.get(&origin.text).cloned();
+            imported = known
+                .or_else(|| earlier.find(|text| digest(text) == origin.text))
+                .unwrap_or_default();
+        }
+        let (label, text) = imported.split_once('\n').unwrap_or((&memory.label, ""));
+        let number = origin.part.rsplit('.').next().and_then(|number| number.parse().ok());
+        let place = Place {
+            position: number.unwrap_or_default(),
+            heading: heading_of(label),
+            wording: if is_edited {
+                0
+            } else {
+                wording_of(&memory.label, &memory.content)
+            },
+            expires_at: memory.valid_to.filter(|end| Some(*end) == page.valid_to),
+            units: digests_of(text),
+            ..Place::default()
+        };
+        let is_unchanged = present.contains_key(&origin.text) || (!text.is_empty() && whole.contains(&squeezed(text)));
+        let units = locate(matching, text, place.heading);
+        let mut known = Known::gone(memory.id, place, None).with(memory, import.now);
+        known.is_earlier = true;
+        if known.is_plain() || !is_unchanged || units.is_empty() {
+            matching.known.push(known);
+        } else {
+            assign(matching, &units, known);
+        }
+    }
+}
+
+/// Its sentences, or its lines if it is code or a table.
+fn digests_of(text: &str) -> Vec<u64> {
+    let ranges = sentences::ranges(text).into_iter();
+    let mut all = Vec::from_iter(ranges.filter_map(|range| text.get(range)).map(digest_of_sentence));
+    all.extend(text.lines().map(|line| digest_of_line(line.trim_end())));
+    all.sort_unstable();
+    all.dedup();
+    all
+}
+
+/// Withholds the parts that were deleted or erased under format 7, of which no row tells.
+pub(super) fn withhold(import: &Import<'_>, page: &Page, matching: &mut Matching<'_>, is_new: bool) {
+    // Nothing was ever removed.
+    if import.rows.removal_state().last_batch == 0 {
+        return;
+    }
+    let parts = divided(page);
+    let stored = import.rows.sections(
+        &import.project,
+        Some(import.source.digest()),
+        Some(import.source.page_of(&page.file)),
+    );
+    let rows_of_page = stored.iter().map(|(key, row)| (key.memory, &row.place));
+    let all_known = rows_of_page.chain(matching.known.iter().map(|known| (known.id, &known.place)));
+    let (ids, places): (BTreeSet<MemoryId>, Vec<&Place>) = all_known.unzip();
+    let essences = |digests: &[u64]| Vec::from_iter(digests.iter().map(|digest| essence(*digest)));
+    let texts = BTreeSet::from_iter(places.into_iter().map(|place| essences(&place.units)));
+
+    let mut gone = withdrawn_parts(import, page, &parts, matching);
+    gone.retain(|(id, ..)| !ids.contains(id));
+    for part in &parts {
+        let text = part.content.split_once('\n').map_or("", |(_, text)| text);
+        let units = locate(matching, text, heading_of(&part.label));
+        if units.is_empty() || texts.contains(&essences(&matching.units.digests(&units))) {
+            continue;
+        }
+        let hash = Erased::hash_of(&part.label, &part.content);
+        let by_text = gone.iter().position(|(_, _, own)| *own == Some(hash));
+        let id = by_text.map(|at| gone.remove(at).0);
+        let id = id.or_else(|| is_new.then(|| erased_texts(import).get(&hash).copied()).flatten());
+        if id.is_some()
+            || is_deleted(
+                import.rows,
+                &import.project,
+                &read_section(import, page, &part.label, &part.content),
+            )
+        {
+            let id = id.unwrap_or_else(|| MemoryId::from_uuid(derived(&format!("withheld/{}", part.content))));
+            assign_gone(import, matching, &units, id);
+        }
+    }
+    for (id, name, hash) in gone {
+        // The parts have shifted since, or its text was edited before it went.
+        let by_number = || {
+            let part = parts
+                .iter()
+                .find(|part| is_new && name_of(&part.label, part.number) == name)?;
+            let text = part.content.split_once('\n')?.1;
+            let is_stored = |known: &Known| known.memory.as_ref().is_some_and(|one| one.content.contains(text));
+            (!matching.known.iter().any(is_stored)).then(|| locate(matching, text, heading_of(&part.label)))
+        };
+        if let Some(units) = hash.and_then(|hash| run_with_hash(matching, hash)).or_else(by_number) {
+            assign_gone(import, matching, &units, id);
+        }
+    }
+}
+
+fn name_of(label: &str, number: u32) -> String {
+    format!("{}.{number}", digest(label))
+}
+
+/// The ID, the name and the hash of each part that is withdrawn, under this folder's name and those of the copies taken over.
+fn withdrawn_parts(
+    import: &Import<'_>,
+    page: &Page,
+    parts: &[Section],
+    matching: &Matching<'_>,
+) -> Vec<(MemoryId, String, Option<[u8; 16]>)> {
+    let rows = import.rows;
+    let mut notes = BTreeSet::from([Folder::note_of(&import.source.folder, &page.file)]);
+    let memories = matching.known.iter().filter_map(|known| known.memory.as_ref());
+    notes.extend(memories.filter_map(origin_of).map(|origin| origin.note));
+    let counts = BTreeMap::from_iter(parts.iter().map(|part| (part.label.as_str(), part.number)));
+    let mut all = Vec::new();
+    for note in &notes {
+        for (label, count) in &counts {
+            for name in (1..=count + PARTS_LOST_MAX).map(|number| name_of(label, number)) {
+                let is_used =
+                    |id: &MemoryId| rows.resolved(*id).is_some() || rows.tombstone(rows.follow(*id)).is_some();
+                let mut used = generations(first_id(&import.project, note, &name)).take_while(is_used);
+                if let Some(id) = used.find(|id| withdrawal(rows, *id).is_some()) {
+                    let erased = rows.tombstone(id).and_then(|tombstone| tombstone.of);
+                    all.push((id, name, erased.map(|erased| erased.content_hash)));
+                }
+            }
+        }
+    }
+    all
+}
+
+/// The project's erased memories by their hashes, for a page of which nothing is left to tell its folder. An erasure that left
+/// no older section took the documents with their importer, and says nothing about their text.
+fn erased_texts<'i>(import: &'i Import<'_>) -> &'i BTreeMap<[u8; 16], MemoryId> {
+    import.erased_texts.get_or_init(|| {
+        let rows = import.rows;
+        let sample = import
+            .source_rows()
+            .iter()
+            .filter_map(|(key, _)| rows.memory(key.memory));
+        let ages = sample.take(AGE_SAMPLE).map(|memory| memory.recorded_at);
+        let oldest = ages.chain(import.survey().oldest).min();
+        let mut all = BTreeMap::new();
+        let mut after = None;
+        while oldest.is_some() && oldest < rows.retention().erased_at {
+            let page = rows.tombstones_after(after, TOMBSTONES_AT_ONCE);
+            let Some((last, _)) = page.last() else { break };
+            after = Some(*last);
+            for (id, tombstone) in page {
+                if let Some(erased) = tombstone.of
+                    && erased.scope.project_key() == import.project
+                    && oldest < Some(tombstone.deleted_at)
+                    && withdrawal(rows, id) == Some(Correction::Erased)
+                {
+                    all.insert(erased.content_hash, id);
+                }
+            }
+        }
+        all
+    })
+}
+
+/// The free units that make the text of a tombstone.
+fn run_with_hash(matching: &Matching<'_>, hash: [u8; 16]) -> Option<Vec<usize>> {
+    let units = matching.units;
+    let free = matching.free();
+    for start in 0..free.len() {
+        let rest = &free[start..];
+        for length in 1..=units.fitting(rest) {
+            let run = &rest[..length];
+            if Erased::hash_of(units.label(run[0]), &units.content(run)) == hash {
+                return Some(run.to_vec());
+            }
+        }
+    }
+    None
+}
+
+fn assign_gone(import: &Import<'_>, matching: &mut Matching<'_>, units: &[usize], id: MemoryId) {
+    let correction = withdrawal(import.rows, id).unwrap_or(Correction::Deleted);
+    let mut known = Known::gone(id, Place::default(), Some(correction));
+    known.is_earlier = true;
+    assign(matching, units, known);
+}
+
+/// A range may span headings that format 7 did not know. The known section stands for all of it, so the rest is withheld.
+fn assign(matching: &mut Matching<'_>, units: &[usize], known: Known) {
+    let all = &matching.units.all;
+    let runs = units.chunk_by(|a, b| all[*a].part == all[*b].part);
+    let runs = Vec::from_iter(runs.flat_map(|run| run.chunks(Place::UNITS_MAX)));
+    for (number, run) in runs.into_iter().enumerate() {
+        let mut own = known.clone();
+        if number > 0 {
+            let id = MemoryId::from_uuid(derived(&format!("withheld/{}/{number}", known.id)));
+            own = Known::gone(id, Place::default(), Some(Correction::Deleted));
+            own.is_earlier = true;
+        }
+        own.place.units = matching.units.digests(run);
+        matching.assign(run.to_vec(), own);
+    }
+}
+
+/// Without what the two ways of dividing a page may change.
+fn squeezed(text: &str) -> String {
+    text.replace(|c: char| c.is_whitespace() || c == '-', "")
+}
+
+/// The longest run of free units that a text has in that order, with a unit at either end that the text cuts through.
+fn locate(matching: &Matching<'_>, text: &str, heading: u64) -> Vec<usize> {
+    let units = matching.units;
+    let text = squeezed(text);
+    let mut candidates = matching.free();
+    if units.headings.contains(&heading) && heading != heading_of("") {
+        candidates.retain(|unit| units.heading(*unit) == heading);
+    }
+    let own = Vec::from_iter(candidates.iter().map(|unit| squeezed(units.text(*unit))));
+    // The bytes that it covers, its candidates, and where it starts and ends in the text.
+    let mut best = (0, 0..0, 0, 0);
+    for start in 0..own.len() {
+        let Some(first) = text.find(&own[start]) else { continue };
+        let mut covered = 0;
+        let mut end = start;
+        let mut at = first;
+        while let Some(found) = own.get(end).and_then(|unit| text[at..].find(unit)) {
+            covered += own[end].len();
+            at += found + own[end].len();
+            end += 1;
+        }
+        if covered > best.0 {
+            best = (covered, start..end, first, at);
+        }
+    }
+    let (_, mut run, first, last) = best;
+    if run.is_empty() {
+        let inside = own
+            .iter()
+            .position(|unit| text.len() >= OVERLAP_BYTES_MIN && unit.contains(&text));
+        return Vec::from_iter(inside.map(|at| candidates[at]));
+    }
+    if first >= OVERLAP_BYTES_MIN && run.start > 0 && own[run.start - 1].ends_with(&text[..first]) {
+        run.start -= 1;
+    }
+    if text.len() - last >= OVERLAP_BYTES_MIN && own.get(run.end).is_some_and(|unit| unit.starts_with(&text[last..])) {
+        run.end += 1;
+    }
+    candidates[run].to_vec()
+}

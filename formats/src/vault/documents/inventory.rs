@@ -1,0 +1,210 @@
+//! What a project has of documents: its sources, a source's pages, and the pages that have no source.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use waggle_domain::base::id::{Item, MemoryId};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::{MemoryAttributes, Provenance};
+use waggle_domain::graph::memory::Memory;
+use waggle_domain::graph::section::{Place, Presence, page_of, unnamed_source};
+use waggle_domain::state::tables::typed::TenantRows;
+
+use super::Source;
+use crate::vault::document_path;
+use crate::vault::freeform::{Origin, digest};
+
+/// Where a page without a source was imported from.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Folder {
+    /// Before format 8: the digest of the folder and the path together.
+    Earlier(String),
+    /// The digests of its sections' places.
+    Placed { source: u64, page: u64 },
+}
+
+impl Folder {
+    /// What format 7 calls a file of this folder.
+    pub(super) fn note_of(folder: &str, path: &str) -> String {
+        let packed = document_path(path).unwrap_or_else(|| path.to_owned());
+        digest(&format!("{folder}/{packed}").to_lowercase())
+    }
+
+    pub(super) fn is(&self, folder: &str, path: &str) -> bool {
+        match self {
+            Self::Earlier(note) => *note == Self::note_of(folder, path),
+            Self::Placed { source, .. } => *source == unnamed_source(folder),
+        }
+    }
+}
+
+/// The live memories of a project that an import may take over. Only their IDs are kept.
+#[derive(Default)]
+pub(super) struct Survey {
+    /// The sections without a source, by [`path_key`] and folder, with the path as it is spelled.
+    pub(super) unnamed: BTreeMap<String, BTreeMap<Folder, (String, Vec<MemoryId>)>>,
+    /// The source's own sections that arrived before format 8, and so have no row, by page.
+    pub(super) unindexed: BTreeMap<u64, Vec<MemoryId>>,
+    /// The parts of files that were imported as notes, by [`Folder::note_of`].
+    pub(super) whole_notes: BTreeMap<String, Vec<MemoryId>>,
+    /// The pages of other sources with a name.
+    pub(super) named_pages: BTreeSet<u64>,
+    /// When the oldest of `unnamed` was imported.
+    pub(super) oldest: Option<Millis>,
+}
+
+/// A path as its sections store it, in lower case.
+pub(super) fn path_key(path: &str) -> String {
+    let attributes = MemoryAttributes::default().of_document(path);
+    attributes.document().unwrap_or_default().to_lowercase()
+}
+
+/// What an import before format 8 noted beside a memory, while its file still has it.
+pub(super) fn origin_of(memory: &Memory) -> Option<Origin> {
+    let origin: Origin = serde_json::from_str(&memory.metadata).ok()?;
+    Some(origin).filter(|origin| !origin.revision.is_empty())
+}
+
+impl Survey {
+    pub(super) fn of(rows: TenantRows<'_>, source: &Source) -> Self {
+        let project = source.project_key();
+        let own = source.digest();
+        let mut survey = Self::default();
+        let mut indexed = BTreeSet::new();
+        for (key, row) in rows.sections(&project, None, None) {
+            if row.presence == Presence::Live && (row.is_named || key.source == own) {
+                indexed.insert(key.memory);
+                survey.named_pages.extend((key.source != own).then_some(key.page));
+            }
+        }
+        for (_, id) in rows.memories_of_project(&project, None, usize::MAX) {
+            if !indexed.contains(&id)
+                && let Some(memory) = rows.memory(id)
+            {
+                survey.add(&memory, own);
+            }
+        }
+        survey
+    }
+
+    fn add(&mut self, memory: &Memory, own: u64) {
+        let attributes = memory.attributes();
+        let folder = match (Place::of(memory), origin_of(memory)) {
+            (Some(place), _) if place.source == own => {
+                return self.unindexed.entry(place.page).or_default().push(memory.id);
+            }
+            (Some(_), _) if attributes.source().is_some() => return,
+            (Some(Place { source, page, .. }), _) => Folder::Placed { source, page },
+            (None, Some(origin)) if attributes.is_document() => Folder::Earlier(origin.note),
+            // A file's rules stay rules, even if it also becomes a page.
+            (None, Some(origin)) if !attributes.has(Provenance::Imported) => {
+                return self.whole_notes.entry(origin.note).or_default().push(memory.id);
+            }
+            (None, _) => return,
+        };
+        let path = attributes.document().unwrap_or_default();
+        let copies = self.unnamed.entry(path_key(path)).or_default();
+        let (_, ids) = copies.entry(folder).or_insert_with(|| (path.to_owned(), Vec::new()));
+        ids.push(memory.id);
+        self.oldest = Some(self.oldest.map_or(memory.recorded_at, |at| at.min(memory.recorded_at)));
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct StoredPage {
+    /// Empty if all its sections are gone. It may still be renamed.
+    pub path: String,
+    pub status: String,
+    pub date: Option<Millis>,
+    pub sections: Vec<MemoryId>,
+}
+
+/// The pages that an import of a source would keep in step.
+#[derive(Debug, Default)]
+pub struct Inventory {
+    pub pages: BTreeMap<u64, StoredPage>,
+    /// The project's pages from other folders that have no source.
+    pub unnamed_pages: usize,
+}
+
+impl Inventory {
+    /// With a folder, it includes what a named source would take over from that. With neither, it has all pages without a source.
+    pub fn of(rows: TenantRows<'_>, source: &Source) -> Self {
+        let mut inventory = Self::default();
+        for (key, row) in rows.sections(&source.project_key(), Some(source.digest()), None) {
+            let page = inventory.pages.entry(key.page).or_default();
+            if row.presence == Presence::Live {
+                page.date = page.date.max(row.place.date);
+                page.sections.push(key.memory);
+            }
+        }
+        if source.is_named() != source.folder.is_empty() {
+            inventory.add_unindexed(Survey::of(rows, source), source);
+        }
+        for page in inventory.pages.values_mut() {
+            if let Some(first) = page.sections.first().and_then(|id| rows.memory(*id)) {
+                let attributes = first.attributes();
+                attributes.document().unwrap_or_default().clone_into(&mut page.path);
+                attributes
+                    .page_status()
+                    .unwrap_or_default()
+                    .clone_into(&mut page.status);
+            }
+        }
+        inventory
+    }
+
+    fn add_unindexed(&mut self, survey: Survey, source: &Source) {
+        for (key, ids) in survey.unindexed {
+            self.pages.entry(key).or_default().sections.extend(ids);
+        }
+        for (folder, (path, ids)) in survey.unnamed.into_values().flatten() {
+            // A long path is stored cut, so its page could not be told from a missing one.
+            let is_whole = match &folder {
+                Folder::Placed { page, .. } => *page == page_of(&path, false),
+                Folder::Earlier(_) => true,
+            };
+            if !source.is_named() || (is_whole && folder.is(&source.folder, &path)) {
+                self.pages
+                    .entry(source.page_of(&path))
+                    .or_default()
+                    .sections
+                    .extend(ids);
+            } else {
+                self.unnamed_pages += 1;
+            }
+        }
+    }
+
+    pub fn pending_vectors(&self, rows: TenantRows<'_>) -> usize {
+        if rows.state().awaiting_vectors == 0 {
+            return 0;
+        }
+        let sections = self.pages.values().flat_map(|page| &page.sections);
+        sections.filter(|id| rows.awaits_vector(Item::Memory(**id))).count()
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StoredSource {
+    pub name: String,
+    pub pages: usize,
+    pub sections: usize,
+}
+
+/// The sources of a project that have a name.
+pub fn sources(rows: TenantRows<'_>, project_key: &str) -> Vec<StoredSource> {
+    let mut live = rows.sections(project_key, None, None);
+    live.retain(|(_, row)| row.is_named && row.presence == Presence::Live);
+    let mut all = Vec::new();
+    for own in live.chunk_by(|(a, _), (b, _)| a.source == b.source) {
+        if let Some(first) = rows.memory(own[0].0.memory) {
+            all.push(StoredSource {
+                name: first.attributes().source().unwrap_or_default().to_owned(),
+                pages: own.chunk_by(|(a, _), (b, _)| a.page == b.page).count(),
+                sections: own.len(),
+            });
+        }
+    }
+    all.sort_by(|a, b| a.name.cmp(&b.name));
+    all
+}

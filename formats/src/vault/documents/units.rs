@@ -1,0 +1,255 @@
+//! A page as a row of units, and the sections that runs of them make. A unit is a sentence, a table's row or a line of code.
+
+use std::ops::Range;
+
+use waggle_domain::base::statement::Fingerprint;
+use waggle_domain::graph::section::{Place, sentences};
+
+use super::page::{Block, Page};
+use crate::vault::body::one_line;
+use crate::vault::document::{LABEL_BYTES_MAX, TEXT_BYTES_MAX};
+use crate::vault::parts::cut;
+
+const STARTS_BLOCK: u64 = 1;
+const ENDS_BLOCK: u64 = 2;
+/// A frame takes at most this much of a section's room, so that a wide table's parts still have rows.
+const FRAME_BYTES_COUNTED: usize = TEXT_BYTES_MAX / 2;
+/// A longer frame is not repeated.
+const FRAME_BYTES_MAX: usize = 2 * TEXT_BYTES_MAX;
+
+/// A unit's digest without what it says about its block.
+pub(super) const fn essence(digest: u64) -> u64 {
+    digest & !(STARTS_BLOCK | ENDS_BLOCK)
+}
+
+/// Prose is the same however it is wrapped and numbered.
+pub(super) fn digest_of_sentence(text: &str) -> u64 {
+    let words = Vec::from_iter(sentences::without_marker(text).split_whitespace());
+    digest_of_line(&words.join(" "))
+}
+
+pub(super) fn digest_of_line(text: &str) -> u64 {
+    essence(Fingerprint::of("unit", text).0 & Place::UNIT_MASK)
+}
+
+/// The digest of the innermost heading in a label.
+pub(super) fn heading_of(label: &str) -> u64 {
+    let title = label.rsplit_once(" › ").map_or("", |(_, title)| title);
+    Fingerprint::of("heading", title).0
+}
+
+pub(super) struct Unit {
+    pub(super) part: usize,
+    pub(super) digest: u64,
+    block: usize,
+    range: Range<usize>,
+}
+
+pub(super) struct Units {
+    pub(super) all: Vec<Unit>,
+    /// Of each part: its file and its headings, and the digest of the last.
+    pub(super) labels: Vec<String>,
+    pub(super) headings: Vec<u64>,
+    blocks: Vec<Block>,
+}
+
+impl Units {
+    pub(super) fn of(page: &Page) -> Self {
+        let mut units = Self {
+            all: Vec::new(),
+            labels: Vec::new(),
+            headings: Vec::new(),
+            blocks: Vec::new(),
+        };
+        for (number, part) in page.parts.iter().enumerate() {
+            let mut titles = vec![page.path.as_str(), page.title.as_str()];
+            titles.extend(part.headings.iter().map(String::as_str));
+            titles.retain(|title| !title.is_empty());
+            titles.dedup();
+            let whole = one_line(&titles.join(" › "));
+            let label = whole.split_at(whole.floor_char_boundary(LABEL_BYTES_MAX)).0.trim_end();
+            // A heading that the label has no room for stays in the text.
+            if let Some(last) = titles.last().filter(|_| whole.len() > LABEL_BYTES_MAX) {
+                units.add(number, Block::prose(last));
+            }
+            for block in &part.blocks {
+                units.add(number, block.clone());
+            }
+            units.headings.push(heading_of(label));
+            units.labels.push(label.to_owned());
+        }
+        units
+    }
+
+    fn add(&mut self, part: usize, mut block: Block) {
+        if let Some(frame) = &mut block.frame
+            && frame.before.len() + frame.after.len() > FRAME_BYTES_MAX
+        {
+            let frame = std::mem::take(frame);
+            block.text = [frame.before, block.text, frame.after].join("\n");
+        }
+        let first = self.all.len();
+        let room = TEXT_BYTES_MAX - frame_bytes(&block);
+        let wholes = match block.frame {
+            Some(_) => line_ranges(&block.text),
+            None => sentences::ranges(&block.text),
+        };
+        for range in wholes.into_iter().flat_map(|whole| pieces(&block.text, whole, room)) {
+            let text = block.text.get(range.clone()).unwrap_or_default();
+            self.all.push(Unit {
+                part,
+                digest: match block.frame {
+                    Some(_) => digest_of_line(text),
+                    None => digest_of_sentence(text),
+                },
+                block: self.blocks.len(),
+                range,
+            });
+        }
+        if let Some(own) = self.all.get_mut(first..).filter(|own| !own.is_empty()) {
+            own[0].digest |= STARTS_BLOCK;
+            own[own.len() - 1].digest |= ENDS_BLOCK;
+        }
+        self.blocks.push(block);
+    }
+
+    pub(super) fn text(&self, number: usize) -> &str {
+        let unit = &self.all[number];
+        self.blocks[unit.block].text.get(unit.range.clone()).unwrap_or_default()
+    }
+
+    /// The lines that a section with this unit has before its block.
+    pub(super) fn header(&self, number: usize) -> impl Iterator<Item = &str> {
+        let frame = self.blocks[self.all[number].block].frame.iter();
+        frame.flat_map(|frame| frame.before.lines())
+    }
+
+    pub(super) fn label(&self, number: usize) -> &str {
+        &self.labels[self.all[number].part]
+    }
+
+    pub(super) fn heading(&self, number: usize) -> u64 {
+        self.headings[self.all[number].part]
+    }
+
+    pub(super) fn digests(&self, run: &[usize]) -> Vec<u64> {
+        run.iter().map(|number| self.all[*number].digest).collect()
+    }
+
+    /// A section's content. It starts with the label, so that equal words in two places stay two memories.
+    pub(super) fn content(&self, run: &[usize]) -> String {
+        let label = run.first().map_or("", |first| self.label(*first));
+        format!("{label}\n{}", self.render(run))
+    }
+
+    fn render(&self, run: &[usize]) -> String {
+        let mut text = String::new();
+        for own in run.chunk_by(|a, b| self.all[*a].block == self.all[*b].block) {
+            let block = &self.blocks[self.all[own[0]].block];
+            if !text.is_empty() {
+                text.push_str(if block.is_attached { "\n" } else { "\n\n" });
+            }
+            let mut lines = Vec::new();
+            lines.extend(block.frame.as_ref().map(|frame| frame.before.as_str()));
+            // A unit that is withheld leaves a gap.
+            for stretch in own.chunk_by(|a, b| a + 1 == *b) {
+                let range = self.all[stretch[0]].range.start..self.all[stretch[stretch.len() - 1]].range.end;
+                lines.extend(block.text.get(range));
+            }
+            lines.extend(block.frame.as_ref().map(|frame| frame.after.as_str()));
+            lines.retain(|line| !line.is_empty());
+            text.push_str(&lines.join("\n"));
+        }
+        text
+    }
+
+    /// How many units from the start of a run fit into one section. At least one does.
+    pub(super) fn fitting(&self, run: &[usize]) -> usize {
+        let mut bytes = 0;
+        let mut last: Option<&Unit> = None;
+        for (count, number) in run.iter().take(Place::UNITS_MAX).enumerate() {
+            let unit = &self.all[*number];
+            bytes += match last {
+                Some(last) if last.block == unit.block => unit.range.end - last.range.end,
+                Some(_) => "\n\n".len() + frame_bytes(&self.blocks[unit.block]) + unit.range.len(),
+                None => frame_bytes(&self.blocks[unit.block]) + unit.range.len(),
+            };
+            if bytes > TEXT_BYTES_MAX {
+                return count.max(1);
+            }
+            last = Some(unit);
+        }
+        run.len().min(Place::UNITS_MAX)
+    }
+
+    /// Divides the units under one heading into sections. A block that fits into one is not divided.
+    pub(super) fn pack<'r>(&self, mut run: &'r [usize]) -> Vec<&'r [usize]> {
+        let mut sections = Vec::new();
+        while !run.is_empty() {
+            let (section, rest) = run.split_at(self.best_end(run));
+            sections.push(section);
+            run = rest;
+        }
+        sections
+    }
+
+    fn best_end(&self, run: &[usize]) -> usize {
+        let fitting = self.fitting(run);
+        let Some(next) = run.get(fitting).map(|number| &self.all[*number]) else {
+            return fitting;
+        };
+        let is_of_next = |number: &&usize| self.all[**number].block == next.block;
+        let start = fitting - run[..fitting].iter().rev().take_while(is_of_next).count();
+        let length = run[start..]
+            .iter()
+            .take(Place::UNITS_MAX + 1)
+            .take_while(is_of_next)
+            .count();
+        if start > 0 && (start == fitting || self.fitting(&run[start..]) >= length) {
+            return start;
+        }
+        // A list is divided between its items.
+        let starts_line = |end: &usize| {
+            let unit = &self.all[run[*end]];
+            let before = self.blocks[unit.block].text.get(..unit.range.start).unwrap_or_default();
+            before.is_empty() || before.trim_end_matches(' ').ends_with('\n')
+        };
+        (fitting / 2 + 1..=fitting).rev().find(starts_line).unwrap_or(fitting)
+    }
+}
+
+fn frame_bytes(block: &Block) -> usize {
+    let bytes = block
+        .frame
+        .as_ref()
+        .map(|frame| frame.before.len() + frame.after.len() + "\n\n".len());
+    bytes.unwrap_or(0).min(FRAME_BYTES_COUNTED)
+}
+
+/// The lines that are not blank, with their indentation.
+fn line_ranges(text: &str) -> Vec<Range<usize>> {
+    let mut all = Vec::new();
+    let mut start = 0;
+    for line in text.split_inclusive('\n') {
+        if !line.trim().is_empty() {
+            all.push(start..start + line.trim_end().len());
+        }
+        start += line.len();
+    }
+    all
+}
+
+/// The range itself if a section has room for it.
+fn pieces(text: &str, whole: Range<usize>, room: usize) -> Vec<Range<usize>> {
+    if whole.len() <= room {
+        return vec![whole];
+    }
+    let mut all = Vec::new();
+    let mut start = whole.start;
+    for piece in cut(text.get(whole).unwrap_or_default(), room, &["\n", ", ", " "]) {
+        start += text.get(start..).and_then(|rest| rest.find(piece)).unwrap_or(0);
+        all.push(start..start + piece.len());
+        start += piece.len();
+    }
+    all
+}

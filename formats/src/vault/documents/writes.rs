@@ -1,0 +1,574 @@
+//! Turns the matching of a page into commands.
+
+use std::collections::BTreeSet;
+
+use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, PairId, TenantId, derived_uuid};
+use waggle_domain::base::kind::{Confidence, Origin, Relationship};
+use waggle_domain::base::scope::{Scope, namespace_of};
+use waggle_domain::base::statement::{Fingerprint, Statement};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::{MemoryAttributes, facts, tags};
+use waggle_domain::graph::memory::{ChangeReason, Memory, State, VectorDraft};
+use waggle_domain::graph::section::{Place, Presence, SectionKey, SectionRow, mark_of_erased_text, wording_of};
+use waggle_domain::state::command::{NewEvidence, NewMemory, Remember, UpdateMemory};
+use waggle_domain::state::sections::{ChangeSections, Ending, Revision};
+use waggle_language::deleted::generations;
+use waggle_language::extract::RULES_VERSION;
+use waggle_language::read::{StatementInput, read_statement};
+
+use super::import::{Import, Notice, NoticeKind, PagePlan, PageReport};
+use super::inventory::origin_of;
+use super::known::{Correction, Known, is_pinned, withdrawal};
+use super::matching::{Matching, Slot};
+use super::page::Page;
+use super::units::essence;
+use crate::waggle::fields::derived;
+
+/// A command is closed once it has this many changes.
+const CHANGES_ENOUGH: usize = 200;
+/// The longest chain of replacements that is followed.
+const SUCCESSORS_MAX: usize = 1_000;
+
+/// A section is many statements, so it closes no memory by inference, and only equal text merges with it.
+pub fn as_section(statement: Statement) -> Statement {
+    Statement {
+        canonical: None,
+        acronym: None,
+        general: Vec::new(),
+        claims: Vec::new(),
+        ends: Vec::new(),
+        ..statement
+    }
+}
+
+pub(super) fn read_section(import: &Import<'_>, page: &Page, label: &str, content: &str) -> Statement {
+    as_section(read_statement(&StatementInput {
+        label,
+        content,
+        kind: page.kind,
+        author: &import.author.0,
+        observed_at: import.now,
+    }))
+}
+
+fn empty_command(tenant: TenantId, scope: Scope) -> ChangeSections {
+    ChangeSections::new(Remember {
+        tenant,
+        namespace: namespace_of(&scope.project),
+        scope,
+        origin: Origin::Manual,
+        // It has no turns.
+        pair: PairId::from_bytes([0; 16]),
+        turns: Vec::new(),
+        memories: Vec::new(),
+        links: Vec::new(),
+    })
+}
+
+/// The commands that move these sections to the trash.
+pub fn removals(tenant: &TenantId, project: &str, sections: &[MemoryId]) -> Vec<ChangeSections> {
+    let scope = Scope {
+        project: project.to_owned(),
+        ..Scope::default()
+    };
+    let command = |removed: &[MemoryId]| ChangeSections {
+        removed: removed.to_vec(),
+        ..empty_command(tenant.clone(), scope.clone())
+    };
+    sections.chunks(CHANGES_ENOUGH).map(command).collect()
+}
+
+/// What the file has at one place.
+struct Section {
+    label: String,
+    content: String,
+    place: Place,
+}
+
+struct Writer<'w, 'a> {
+    import: &'w mut Import<'a>,
+    page: &'w Page,
+    /// The page's own tags, in their stored form.
+    tags: Vec<String>,
+    date: Option<Millis>,
+    /// A section has that date already.
+    has_date: bool,
+    /// The IDs of the new sections.
+    used: BTreeSet<MemoryId>,
+    commands: Vec<ChangeSections>,
+    next: ChangeSections,
+    report: PageReport,
+}
+
+pub(super) fn plan(
+    import: &mut Import<'_>,
+    page: &Page,
+    matching: &Matching<'_>,
+    whole_notes: &[Memory],
+    report: PageReport,
+) -> PagePlan {
+    let known_of = |slot: &Slot| matching.known.get(slot.known?);
+    let is_same =
+        |slot: &Slot| known_of(slot).is_some_and(|known| known.place.units == matching.units.digests(&slot.units));
+    let dropped = Vec::from_iter(matching.unsettled().into_iter().map(|index| &matching.known[index]));
+    let has_changed = !matching.slots.iter().all(is_same) || dropped.iter().any(|known| !known.is_outgrown());
+    let with_memory = matching.known.iter().filter(|known| known.memory.is_some());
+    let stored_date = with_memory.filter_map(|known| known.place.date).max();
+    // Git also dates a page anew that was only moved or checked out again.
+    let date = if page.states_date || has_changed {
+        page.date.or(stored_date)
+    } else {
+        stored_date.or(page.date)
+    };
+    let stays_dated = |slot: &Slot| {
+        let known = known_of(slot).filter(|known| known.memory.is_some() && known.place.date >= date);
+        known.is_some() && is_same(slot)
+    };
+
+    let mut writer = Writer::new(import, page, date, report);
+    writer.has_date = !matching.slots.iter().all(is_same) || matching.slots.iter().any(stays_dated);
+    for (slot, position) in matching.slots.iter().zip(matching.positions()) {
+        let mut section = writer.section(matching, slot, position);
+        match known_of(slot) {
+            None => _ = writer.store(section, false),
+            Some(known) if is_same(slot) => writer.keep(known, section),
+            Some(known) => {
+                let is_replaced = known.place.units.iter().any(|digest| !matching.has(*digest));
+                let is_later = date > stored_date && !known.is_earlier;
+                if is_replaced && !is_later && !(known.is_earlier && known.is_plain()) {
+                    section.place.revised_at = Some(writer.import.now);
+                }
+                writer.replace(known, section);
+            }
+        }
+        writer.close_if_full();
+    }
+    for known in dropped {
+        writer.drop_section(known);
+        writer.close_if_full();
+    }
+    for note in whole_notes {
+        writer.end_whole_note(note);
+    }
+    writer.finish()
+}
+
+impl<'w, 'a> Writer<'w, 'a> {
+    fn new(import: &'w mut Import<'a>, page: &'w Page, date: Option<Millis>, report: PageReport) -> Self {
+        let scope = Scope {
+            project: import.source.project.clone(),
+            ..page.scope.clone()
+        };
+        let is_erased = |tag: &&String| import.rows.is_erased(mark_of_erased_text(&import.project, tag));
+        let allowed = page.tags.iter().filter(|tag| !is_erased(tag));
+        Self {
+            tags: allowed.map(|tag| tags::of_caller(tag)).collect(),
+            next: empty_command(import.tenant(), scope),
+            import,
+            page,
+            date,
+            has_date: false,
+            used: BTreeSet::new(),
+            commands: Vec::new(),
+            report,
+        }
+    }
+
+    fn close_if_full(&mut self) {
+        if self.next.size() >= CHANGES_ENOUGH {
+            let empty = empty_command(self.import.tenant(), self.next.remember.scope.clone());
+            self.commands.push(std::mem::replace(&mut self.next, empty));
+        }
+    }
+
+    fn finish(mut self) -> PagePlan {
+        if self.next.size() > 0 {
+            self.commands.push(self.next);
+        }
+        PagePlan {
+            commands: self.commands,
+            report: self.report,
+        }
+    }
+
+    fn notice(&mut self, kind: NoticeKind, id: MemoryId, current: Option<&Memory>, section: Option<&Section>) {
+        self.report.notices.push(Notice {
+            current: current.map(|memory| memory.content.clone()),
+            file: section.map(|section| section.content.clone()),
+            ..Notice::new(kind, Some(id))
+        });
+    }
+
+    fn section(&self, matching: &Matching<'_>, slot: &Slot, position: u64) -> Section {
+        let units = matching.units;
+        let label = units.label(slot.units[0]).to_owned();
+        let content = units.content(&slot.units);
+        let times = [self.page.valid_from, self.page.valid_to].map(|at| at.map(|at| at.0));
+        let fields = serde_json::json!([self.tags, times]).to_string();
+        let place = Place {
+            source: self.import.source.digest(),
+            page: self.import.source.page_of(&self.page.file),
+            position,
+            heading: units.heading(slot.units[0]),
+            wording: wording_of(&label, &content),
+            fields: Fingerprint::of("fields", &fields).0,
+            date: self.date,
+            revised_at: None,
+            expires_at: self.page.valid_to,
+            units: units.digests(&slot.units),
+        };
+        Section { label, content, place }
+    }
+
+    fn attributes(&self, place: &Place) -> Vec<String> {
+        let attributes = MemoryAttributes::default()
+            .of_document(&self.page.path)
+            .in_source(&self.import.source.name)
+            .with_page_status(&self.page.status)
+            .at_place(place);
+        attributes.to_tags()
+    }
+
+    /// Stores a new section, unless its ID says that it was deleted where this site has no row of it.
+    fn store(&mut self, section: Section, is_pinned: bool) -> Option<MemoryId> {
+        let id = match self.new_id(&section.place) {
+            Ok(id) => id,
+            Err(withdrawn) => {
+                self.keep_row(&Known::gone(withdrawn, Place::default(), None), section.place);
+                self.report
+                    .notices
+                    .push(Notice::new(NoticeKind::Withheld, Some(withdrawn)));
+                return None;
+            }
+        };
+        let mut all = [self.tags.clone(), self.attributes(&section.place)].concat();
+        all.extend(is_pinned.then(|| tags::PINNED.to_owned()));
+        let now = self.import.now;
+        let is_valid = |start: &Millis| *start <= now && self.page.valid_to.is_none_or(|end| *start < end);
+        self.next.remember.memories.push(NewMemory {
+            id,
+            statement: read_section(self.import, self.page, &section.label, &section.content),
+            evidence: NewEvidence {
+                id: EvidenceId::from_bytes(derived_uuid(now, &[&id.bytes(), self.import.author.0.as_bytes()])),
+                span: None,
+                text: section.content.clone(),
+                observed_at: None,
+            },
+            label: section.label,
+            content: section.content,
+            kind: self.page.kind,
+            tags: all,
+            source_prompt: self.page.source_prompt.clone(),
+            metadata: String::new(),
+            confidence: Confidence::Explicit,
+            valid_from: self.page.valid_from.or(self.date.filter(is_valid)),
+            // Its page may have expired before it was imported.
+            default_valid_from: self.page.valid_to.filter(|end| *end <= now).map(|end| end.plus(-1)),
+            valid_to: self.page.valid_to,
+            due: None,
+            rules_version: RULES_VERSION,
+            vector: VectorDraft::Pending,
+            similar: None,
+        });
+        self.report.created += 1;
+        Some(id)
+    }
+
+    /// Every site derives the same ID for the same text. The error is an ID that somebody has withdrawn.
+    fn new_id(&mut self, place: &Place) -> Result<MemoryId, MemoryId> {
+        let rows = self.import.rows;
+        let units = Vec::from_iter(place.units.iter().map(|digest| essence(*digest)));
+        let name = serde_json::json!([self.import.project, place.source, place.page, place.heading, units]);
+        let first = MemoryId::from_uuid(derived(&format!("section/{name}")));
+        for id in generations(first) {
+            let is_free = rows.resolved(id).is_none() && rows.tombstone(rows.follow(id)).is_none();
+            if is_free && self.used.insert(id) {
+                return Ok(id);
+            }
+            let has_row = || self.import.source_rows().iter().any(|(key, _)| key.memory == id);
+            if !is_free && withdrawal(rows, id).is_some() && !has_row() && self.used.insert(id) {
+                return Err(id);
+            }
+        }
+        let parts: [&[u8]; 2] = [&first.bytes(), &place.position.to_be_bytes()];
+        Ok(MemoryId::from_bytes(derived_uuid(self.import.now, &parts)))
+    }
+
+    /// The file has the text that it had.
+    fn keep(&mut self, known: &Known, mut section: Section) {
+        let Some(memory) = &known.memory else {
+            if known.correction != Some(Correction::Merged) {
+                self.notice(NoticeKind::Withheld, known.id, None, None);
+            }
+            return self.keep_row(known, section.place);
+        };
+        section.place.revised_at = known.place.revised_at;
+        // One section has the page's date, and none has a later one.
+        if std::mem::replace(&mut self.has_date, true) {
+            section.place.date = known.place.date.min(self.date);
+        }
+        self.revise(known, memory, section, known.correction.is_none());
+    }
+
+    /// Moves the row of a section without a memory to where its text is now.
+    fn keep_row(&mut self, known: &Known, place: Place) {
+        let key = SectionKey::new(&self.import.project, place.source, place.page, known.id);
+        let has_tombstone = self.import.rows.tombstone(self.import.rows.follow(known.id)).is_some();
+        let row = SectionRow {
+            // The rest matters only with a memory, and would make the row change in vain.
+            place: Place {
+                wording: known.place.wording,
+                fields: known.place.fields,
+                date: known.place.date,
+                revised_at: known.place.revised_at,
+                expires_at: known.place.expires_at,
+                ..place
+            },
+            is_named: self.import.source.is_named(),
+            presence: if has_tombstone || known.correction == Some(Correction::Merged) {
+                Presence::Gone
+            } else {
+                Presence::Withheld
+            },
+        };
+        let wanted = (key, row);
+        if known.row.as_ref() == Some(&wanted) {
+            return;
+        }
+        // Another source keeps its own row, for its own imports.
+        if let Some((old, _)) = known
+            .row
+            .as_ref()
+            .filter(|(old, _)| *old != key && old.source == key.source)
+        {
+            self.next.rows.push((*old, None));
+        }
+        self.next.rows.push((key, Some(wanted.1)));
+    }
+
+    /// Writes what differs of a section's place and fields, and with `takes_text` of its words.
+    fn revise(&mut self, known: &Known, memory: &Memory, mut section: Section, takes_text: bool) {
+        let mut update = update_of(self.import, memory);
+        let mut all = facts::without(&memory.tags);
+        all.retain(|tag| !tags::is_of_document(tag));
+        if known.correction == Some(Correction::Ended) {
+            section.place.fields = known.place.fields;
+            section.place.expires_at = known.place.expires_at;
+        } else if section.place.fields != known.place.fields {
+            // Somebody may have added tags, which the first import in this format cannot tell from the file's.
+            if !known.is_earlier {
+                all = tags::partition(&all).1.into_iter().map(str::to_owned).collect();
+            }
+            all.extend(self.tags.iter().cloned());
+            update.valid_from = self.page.valid_from;
+            if section.place.expires_at != known.place.expires_at {
+                update.valid_to = Some(section.place.expires_at.unwrap_or(UpdateMemory::NO_END));
+            }
+        }
+        if !takes_text {
+            section.place.wording = known.place.wording;
+        }
+        all.extend(self.attributes(&section.place));
+        all.sort();
+        all.dedup();
+
+        let is_reworded = takes_text && (&memory.label, &memory.content) != (&section.label, &section.content);
+        let joins_source = self.import.source.is_named() && memory.attributes().source().is_none();
+        if known.trashed_in.is_some() {
+            self.next.returned.push(known.id);
+            self.report.returned += 1;
+        }
+        if !is_reworded && all == facts::without(&memory.tags) {
+            // It may have come from a peer before this site kept rows.
+            let lacking = SectionRow::of(memory).filter(|_| known.row.is_none());
+            return self.next.rows.extend(lacking.map(|(key, row)| (key, Some(row))));
+        }
+        update.tags = Some(all);
+        update.metadata = known.is_earlier.then(String::new);
+        let evidence = (is_reworded || joins_source).then(|| section.content.clone());
+        if is_reworded {
+            update.statement = Some(read_section(self.import, self.page, &section.label, &section.content));
+            update.label = Some(section.label);
+            update.content = Some(section.content);
+            update.vector = Some(VectorDraft::Pending);
+        }
+        self.next.revised.push(Revision { update, evidence });
+        self.report.updated += 1;
+    }
+
+    /// The file has changed this very section.
+    fn replace(&mut self, known: &Known, section: Section) {
+        if !self.import.source.is_named() {
+            return self.replace_without_source(known, section);
+        }
+        match (known.correction, &known.memory) {
+            (None, Some(memory)) => self.revise(known, memory, section, true),
+            (Some(Correction::Edited), Some(memory)) => {
+                self.notice(NoticeKind::CorrectionEnded, known.id, Some(memory), Some(&section));
+                self.revise(known, memory, section, true);
+            }
+            (_, Some(memory)) => self.overrule(known, memory, section),
+            (_, None) => {
+                self.notice(NoticeKind::CorrectionEnded, known.id, None, Some(&section));
+                self.outgrow(known);
+                self.store(section, false);
+            }
+        }
+    }
+
+    /// Such an import overrules nobody.
+    fn replace_without_source(&mut self, known: &Known, section: Section) {
+        match (known.correction, &known.memory) {
+            (None, Some(memory)) if known.is_plain() => self.revise(known, memory, section, true),
+            (Some(Correction::Edited), Some(memory)) => {
+                self.notice(NoticeKind::BothChanged, known.id, Some(memory), Some(&section));
+                // It keeps the units that it was imported with, so that the next import sees the conflict too.
+                let mut kept = section;
+                kept.place.units = Vec::from_iter(known.place.units.iter().copied().take(Place::UNITS_MAX));
+                kept.place.revised_at = known.place.revised_at;
+                self.revise(known, memory, kept, false);
+            }
+            (Some(Correction::Deleted | Correction::Erased), _) => {
+                self.notice(NoticeKind::Withheld, known.id, None, None)
+            }
+            _ => {
+                self.drop_section(known);
+                self.store(section, false);
+            }
+        }
+    }
+
+    /// Stores the new text of a section that was retired or replaced, and ends what has replaced it.
+    fn overrule(&mut self, known: &Known, memory: &Memory, section: Section) {
+        let rows = self.import.rows;
+        self.import.overruled.insert(known.id);
+        let chain = std::iter::successors(Some(memory.clone()), |one| rows.resolved(one.superseded_by?));
+        let successors = Vec::from_iter(chain.skip(1).take(SUCCESSORS_MAX));
+        let is_current_note =
+            |last: &&Memory| last.state_at(self.import.now) != State::Closed && Place::of(last).is_none();
+        let correction = successors.last().filter(is_current_note);
+        let correction = correction.filter(|note| note.scope.project_key() == self.import.project);
+        let stands_for_another = |note: &Memory| {
+            let replaced = rows.targets(note.id, Relationship::Updates, SUCCESSORS_MAX).into_iter();
+            let mut others = replaced
+                .filter(|id| !self.import.overruled.contains(id))
+                .filter_map(|id| rows.memory(id));
+            others.any(|other| other.superseded_by == Some(note.id) && Place::of(&other).is_some())
+        };
+        let is_kept = correction.is_some() && successors.iter().any(stands_for_another);
+        let kind = if is_kept {
+            NoticeKind::CorrectionKept
+        } else {
+            NoticeKind::CorrectionEnded
+        };
+        self.notice(
+            kind,
+            correction.map_or(known.id, |note| note.id),
+            correction,
+            Some(&section),
+        );
+
+        let ending = correction.filter(|_| !is_kept);
+        let stored = self.store(section, known.is_pinned() || ending.is_some_and(is_pinned));
+        if let Some((note, section)) = ending.zip(stored) {
+            self.next.ended.push(Ending {
+                correction: note.id,
+                section,
+                link: LinkId::from_bytes(derived_uuid(self.import.now, &[&section.bytes(), &note.id.bytes()])),
+            });
+        }
+        self.remove(known);
+    }
+
+    /// The file no longer has this section.
+    fn drop_section(&mut self, known: &Known) {
+        let Some(memory) = &known.memory else {
+            return self.outgrow(known);
+        };
+        if self.import.source.is_named() {
+            if known.correction == Some(Correction::Edited) {
+                self.notice(NoticeKind::CorrectionEnded, known.id, Some(memory), None);
+            }
+            return self.remove(known);
+        }
+        if self.import.modified_at.is_some_and(|at| at < memory.recorded_at) {
+            return self.notice(NoticeKind::BothChanged, known.id, Some(memory), None);
+        }
+        // What somebody else has corrected, pinned or repeated stays, apart from the page.
+        let versions = self.import.rows.versions(memory.id, Memory::VERSIONS_KEPT_MAX as usize);
+        let is_repeated = versions.iter().any(|version| version.reason == ChangeReason::Merge);
+        let mut update = update_of(self.import, memory);
+        let mut all = facts::without(&memory.tags);
+        all.retain(|tag| !tags::is_of_place(tag));
+        update.tags = Some(all);
+        update.metadata = origin_of(memory).map(|origin| origin.removed());
+        if known.is_plain() && !is_repeated && memory.state_at(self.import.now) != State::Closed {
+            update.valid_to = Some(self.import.now.max(memory.valid_from.plus(1)));
+        }
+        self.next.revised.push(Revision { update, evidence: None });
+        self.report.updated += 1;
+    }
+
+    /// Its row goes too, so that its text would come back as the file has it, and without a correction.
+    fn remove(&mut self, known: &Known) {
+        if known.is_live() {
+            self.next.removed.push(known.id);
+            self.report.removed += 1;
+        }
+        self.next.rows.extend(known.row.as_ref().map(|(key, _)| (*key, None)));
+    }
+
+    /// Notes that the file has changed where a section was withdrawn. The row moves with its page, to keep what is left out.
+    fn outgrow(&mut self, known: &Known) {
+        let Some((old, row)) = &known.row else { return };
+        let source = self.import.source;
+        let place = Place {
+            source: source.digest(),
+            page: source.page_of(&self.page.file),
+            ..row.place.clone()
+        };
+        let key = SectionKey::new(&self.import.project, place.source, place.page, known.id);
+        let wanted = SectionRow {
+            place,
+            is_named: source.is_named(),
+            presence: Presence::Outgrown,
+        };
+        if *old != key && old.source == key.source {
+            self.next.rows.push((*old, None));
+        }
+        if *old != key || *row != wanted {
+            self.next.rows.push((key, Some(wanted)));
+        }
+    }
+
+    fn end_whole_note(&mut self, note: &Memory) {
+        let Some(origin) = origin_of(note) else { return };
+        let mut update = update_of(self.import, note);
+        if origin.owns(note) && note.state_at(self.import.now) != State::Closed {
+            update.valid_to = Some(self.import.now.max(note.valid_from.plus(1)));
+        }
+        update.metadata = Some(origin.removed());
+        self.next.revised.push(Revision { update, evidence: None });
+        self.report.updated += 1;
+    }
+}
+
+/// An update that changes nothing yet.
+fn update_of(import: &Import<'_>, memory: &Memory) -> UpdateMemory {
+    UpdateMemory {
+        tenant: import.tenant(),
+        id: memory.id,
+        expected_version: None,
+        based_on_version: memory.version,
+        label: None,
+        content: None,
+        tags: None,
+        valid_from: None,
+        valid_to: None,
+        metadata: None,
+        statement: None,
+        rules_version: RULES_VERSION,
+        vector: None,
+        note: String::new(),
+    }
+}

@@ -1,0 +1,113 @@
+//! What an import does where a file and a person have both changed a section, and which date a page has.
+
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::Placement;
+use waggle_domain::query::sections::Written;
+use waggle_formats::vault::documents::{NoticeKind, PageReport};
+
+use super::shard::Shard;
+use crate::pages_support::NOW;
+
+const OLD: &str = "# Days\nWe have 25 days.\n# Pets\nDogs are welcome.\n";
+const NEW: &str = "# Days\nWe have 28 days.\n# Pets\nDogs are welcome.\n";
+const PETS: &str = "a.md › Pets\nDogs are welcome.";
+
+fn notices(reports: &[PageReport]) -> Vec<NoticeKind> {
+    reports[0].notices.iter().map(|notice| notice.kind).collect()
+}
+
+#[test]
+fn a_source_that_changes_a_corrected_section_wins_and_says_so() {
+    let corrections: [fn(&mut Shard); 4] = [
+        |shard| shard.edit(&shard.with("25"), "We have 26 days."),
+        |shard| shard.replace(&shard.with("25"), "We have 26 days."),
+        |shard| shard.retire(&shard.with("25")),
+        |shard| shard.delete(&shard.with("25")),
+    ];
+    for correct in corrections {
+        let mut shard = Shard::new("wiki");
+        shard.import(&[("a.md", OLD)]);
+        correct(&mut shard);
+        assert_eq!(notices(&shard.import(&[("a.md", NEW)])), [NoticeKind::CorrectionEnded]);
+        assert_eq!(shard.texts(), ["a.md › Days\nWe have 28 days.", PETS]);
+    }
+}
+
+#[test]
+fn the_new_text_takes_over_the_pin_of_a_section_or_of_its_replacement() {
+    for is_replaced in [false, true] {
+        let mut shard = Shard::new("wiki");
+        shard.import(&[("a.md", OLD)]);
+        if is_replaced {
+            shard.replace(&shard.with("25"), "We have 26 days.");
+        }
+        shard.pin(&shard.with("days"));
+        shard.import(&[("a.md", NEW)]);
+        assert_eq!(shard.with("28").attributes().placement(), Placement::Pinned);
+        assert_eq!(shard.texts().len(), 2);
+    }
+}
+
+#[test]
+fn without_a_source_an_edit_stays_and_every_import_reports_the_conflict() {
+    let mut shard = Shard::new("");
+    shard.import(&[("a.md", OLD)]);
+    shard.edit(&shard.with("25"), "We have 26 days.");
+    for _ in 0..2 {
+        assert_eq!(notices(&shard.import(&[("a.md", NEW)])), [NoticeKind::BothChanged]);
+        assert_eq!(shard.texts(), ["We have 26 days.", PETS]);
+    }
+}
+
+#[test]
+fn without_a_source_a_deletion_outlasts_a_file_that_lacked_the_text_for_a_while() {
+    let mut shard = Shard::new("");
+    shard.import(&[("a.md", OLD)]);
+    shard.delete(&shard.with("25"));
+    for text in ["# Pets\nDogs are welcome.\n", OLD] {
+        shard.import(&[("a.md", text)]);
+        assert_eq!(shard.texts(), [PETS]);
+    }
+}
+
+#[test]
+fn a_source_takes_over_the_pages_of_its_folder_with_their_ids_and_corrections() {
+    let mut shard = Shard::new("");
+    shard.import(&[("a.md", OLD)]);
+    shard.delete(&shard.with("25"));
+    let pets = shard.with("Dogs");
+    "wiki".clone_into(&mut shard.source.name);
+    shard.import(&[("a.md", OLD)]);
+    assert_eq!(shard.texts(), [PETS]);
+    assert_eq!(shard.with("Dogs").id, pets.id);
+    assert_eq!(shard.with("Dogs").attributes().source(), Some("wiki"));
+}
+
+#[test]
+fn only_a_change_of_its_text_gives_a_page_the_date_of_a_later_commit() {
+    let [first, second] = [-30, -20].map(|days| NOW.plus(days * Millis::DAY));
+    let mut shard = Shard::new("wiki");
+    for (text, committed_at, expected) in [
+        (OLD, None, Written::Undated),
+        (OLD, Some(first), Written::At(first)),
+        (OLD, None, Written::At(first)),
+        (OLD, Some(second), Written::At(first)),
+        (NEW, Some(second), Written::At(second)),
+    ] {
+        shard.import_at(&[("a.md", text)], committed_at);
+        for section in shard.current() {
+            assert_eq!(shard.rows().written(&section), Some(expected), "{committed_at:?}");
+        }
+    }
+}
+
+#[test]
+fn two_sites_derive_the_same_ids_from_one_folder() {
+    let [ours, theirs] = ["here/wiki", "there/export"].map(|folder| {
+        let mut shard = Shard::new("wiki");
+        folder.clone_into(&mut shard.source.folder);
+        shard.import(&[("a.md", OLD)]);
+        Vec::from_iter(shard.current().into_iter().map(|memory| memory.id))
+    });
+    assert_eq!(ours, theirs);
+}

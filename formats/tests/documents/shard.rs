@@ -1,0 +1,254 @@
+//! A shard in memory, into which folders are imported as a client and the leader do it together.
+
+use std::collections::BTreeSet;
+
+use waggle_domain::apply::apply;
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, PairId, Principal, TenantId};
+use waggle_domain::base::kind::{Confidence, Kind, Origin, Relationship};
+use waggle_domain::base::statement::Statement;
+use waggle_domain::base::time::{Millis, Stamp};
+use waggle_domain::graph::attributes::{facts, tags};
+use waggle_domain::graph::memory::{Memory, State, VectorDraft};
+use waggle_domain::graph::section::Place;
+use waggle_domain::query::invariant;
+use waggle_domain::state::command::{
+    Command, Entry, NewEvidence, NewMemory, Remember, ResolveConflict, StoreLink, UpdateMemory,
+};
+use waggle_domain::state::outcome::Outcome;
+use waggle_domain::state::tables::model::Model;
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_formats::vault::documents::{Import, Inventory, Page, PageReport, Source, removals};
+use waggle_language::extract::RULES_VERSION;
+use waggle_language::read::{StatementInput, read_statement};
+
+use crate::pages_support::{NOW, author, tenant};
+
+const PROJECT: &str = "handbook";
+
+pub(super) struct Shard {
+    pub(super) source: Source,
+    /// The commands that were applied.
+    pub(super) count: i64,
+    model: Model,
+    tenant: TenantId,
+}
+
+impl Shard {
+    pub(super) fn new(source: &str) -> Self {
+        let mut shard = Self {
+            source: Source {
+                project: PROJECT.to_owned(),
+                name: source.to_owned(),
+                folder: "laptop/wiki".to_owned(),
+            },
+            count: 0,
+            model: Model::default(),
+            tenant: tenant(),
+        };
+        shard.run(Command::ActivateFormat(FormatVersion::EIGHTH), author());
+        shard
+    }
+
+    pub(super) fn rows(&self) -> TenantRows<'_> {
+        TenantRows::new(&self.model, &self.tenant)
+    }
+
+    fn now(&self) -> Millis {
+        NOW.plus(1_000 * self.count)
+    }
+
+    fn run(&mut self, command: Command, principal: Principal) -> Outcome {
+        let stamp = Stamp {
+            wall: self.now(),
+            logical: 0,
+        };
+        self.count += 1;
+        let entry = Entry {
+            stamp,
+            principal,
+            request: None,
+            command,
+        };
+        let outcome = apply(&mut self.model, &entry).outcome;
+        assert!(!matches!(outcome, Outcome::Rejected(_)), "{outcome:?} {entry:?}");
+        outcome
+    }
+
+    fn correct(&mut self, command: Command) -> Outcome {
+        self.run(command, Principal("key:colleague".to_owned()))
+    }
+
+    /// Takes the paths and texts of a whole folder.
+    pub(super) fn import(&mut self, files: &[(&str, &str)]) -> Vec<PageReport> {
+        self.import_at(files, None)
+    }
+
+    pub(super) fn import_at(&mut self, files: &[(&str, &str)], committed_at: Option<Millis>) -> Vec<PageReport> {
+        let mut missing = BTreeSet::new();
+        if self.source.is_named() {
+            missing.extend(Inventory::of(self.rows(), &self.source).pages.into_keys());
+            missing.retain(|key| files.iter().all(|(path, _)| self.source.page_of(path) != *key));
+        }
+        let importer = author();
+        let mut import = Import::new(self.rows(), &self.source, &importer, self.now());
+        import.missing.clone_from(&missing);
+        let mut commands = Vec::new();
+        let mut reports = Vec::new();
+        for (path, text) in files {
+            let page = Page::read(path, text, committed_at, self.now()).unwrap();
+            let plan = import.plan(&page).unwrap();
+            commands.extend(plan.commands);
+            reports.push(plan.report);
+        }
+        for command in commands {
+            self.run(Command::ChangeSections(Box::new(command)), author());
+        }
+        let mut left = Inventory::of(self.rows(), &self.source).pages;
+        left.retain(|key, _| missing.contains(key));
+        let sections = Vec::from_iter(left.into_values().flat_map(|page| page.sections));
+        for command in removals(&self.tenant, PROJECT, &sections) {
+            self.run(Command::ChangeSections(Box::new(command)), author());
+        }
+        let violations = invariant::check(self.model.rows());
+        assert!(violations.is_empty(), "{violations:?}");
+        reports
+    }
+
+    /// The current memories: notes, and then sections by page and in their order.
+    pub(super) fn current(&self) -> Vec<Memory> {
+        let rows = self.rows();
+        let listed = rows.memories_of_project(PROJECT, None, usize::MAX);
+        let mut all = Vec::from_iter(listed.into_iter().filter_map(|(_, id)| rows.memory(id)));
+        all.retain(|memory| memory.state_at(self.now()) != State::Closed);
+        all.sort_by_key(|memory| {
+            let path = memory.attributes().document().map(str::to_owned);
+            (path, Place::of(memory).map(|place| place.position))
+        });
+        all
+    }
+
+    pub(super) fn texts(&self) -> Vec<String> {
+        self.current().into_iter().map(|memory| memory.content).collect()
+    }
+
+    pub(super) fn with(&self, words: &str) -> Memory {
+        let found = self.current().into_iter().find(|memory| memory.content.contains(words));
+        found.unwrap_or_else(|| panic!("no {words} in {:?}", self.texts()))
+    }
+
+    fn statement(&self, text: &str) -> Statement {
+        read_statement(&StatementInput {
+            label: text,
+            content: text,
+            kind: Kind::Fact,
+            author: "key:colleague",
+            observed_at: self.now(),
+        })
+    }
+
+    fn update(&mut self, memory: &Memory, change: impl FnOnce(&mut UpdateMemory)) {
+        let mut update = UpdateMemory {
+            tenant: tenant(),
+            id: memory.id,
+            expected_version: None,
+            based_on_version: memory.version,
+            label: None,
+            content: None,
+            tags: None,
+            valid_from: None,
+            valid_to: None,
+            metadata: None,
+            statement: None,
+            rules_version: RULES_VERSION,
+            vector: None,
+            note: String::new(),
+        };
+        change(&mut update);
+        self.correct(Command::UpdateMemory(Box::new(update)));
+    }
+
+    pub(super) fn edit(&mut self, memory: &Memory, text: &str) {
+        let statement = self.statement(text);
+        self.update(memory, |update| {
+            update.content = Some(text.to_owned());
+            update.statement = Some(statement);
+            update.vector = Some(VectorDraft::None);
+        });
+    }
+
+    pub(super) fn retire(&mut self, memory: &Memory) {
+        let now = self.now();
+        self.update(memory, |update| update.valid_to = Some(now));
+    }
+
+    pub(super) fn pin(&mut self, memory: &Memory) {
+        let mut all = facts::without(&memory.tags);
+        all.push(tags::PINNED.to_owned());
+        self.update(memory, |update| update.tags = Some(all));
+    }
+
+    pub(super) fn delete(&mut self, memory: &Memory) {
+        self.correct(Command::DeleteMemory {
+            tenant: tenant(),
+            id: memory.id,
+            expected_version: None,
+        });
+    }
+
+    /// Stores a note that supersedes the section.
+    pub(super) fn replace(&mut self, memory: &Memory, text: &str) {
+        let bytes = i128::from(self.count).to_be_bytes();
+        let id = MemoryId::from_bytes(bytes);
+        let note = NewMemory {
+            id,
+            label: text.to_owned(),
+            content: text.to_owned(),
+            kind: Kind::Fact,
+            tags: Vec::new(),
+            source_prompt: String::new(),
+            metadata: String::new(),
+            confidence: Confidence::Explicit,
+            valid_from: None,
+            default_valid_from: None,
+            valid_to: None,
+            due: None,
+            statement: self.statement(text),
+            rules_version: RULES_VERSION,
+            evidence: NewEvidence {
+                id: EvidenceId::from_bytes(bytes),
+                span: None,
+                text: text.to_owned(),
+                observed_at: None,
+            },
+            vector: VectorDraft::None,
+            similar: None,
+        };
+        self.correct(Command::Remember(Box::new(Remember {
+            tenant: tenant(),
+            namespace: memory.namespace.clone(),
+            scope: memory.scope.clone(),
+            origin: Origin::Manual,
+            pair: PairId::from_bytes(bytes),
+            turns: Vec::new(),
+            memories: vec![note],
+            links: Vec::new(),
+        })));
+        let link = LinkId::from_bytes(bytes);
+        self.correct(Command::StoreLink(StoreLink {
+            tenant: tenant(),
+            id: link,
+            source: id,
+            target: memory.id,
+            relationship: Relationship::Updates,
+            weight_thousandths: 1_000,
+        }));
+        self.correct(Command::ResolveConflict(ResolveConflict {
+            tenant: tenant(),
+            link,
+            winner: Some(id),
+            note: String::new(),
+            valid_to: None,
+        }));
+    }
+}

@@ -1,0 +1,303 @@
+//! The sources of a project's documents, and their pages.
+
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::cluster::meta::KeyScopes;
+use waggle_formats::vault::FILE_BYTES_MAX;
+use waggle_formats::vault::documents::SOURCE_NAME_BYTES_MAX;
+
+use super::prelude::*;
+use crate::arguments::times;
+use crate::transfer::documents::{self, conflict_of};
+use crate::transfer::vault_report::VaultConflict;
+
+const PATH_BYTES_MAX: usize = 1_024;
+const FILES_MAX: usize = 200;
+const KEYS_MAX: usize = 10_000;
+
+type PageKeys = List<Text<16>, KEYS_MAX>;
+type Batch = Option<Int<1, { u32::MAX as usize }>>;
+
+#[derive(Deserialize, JsonSchema)]
+struct SourceArguments {
+    project: Text<SCOPE_PART_BYTES_MAX>,
+    /// The source's name
+    source: Name<SOURCE_NAME_BYTES_MAX>,
+    /// Any stable name for the folder. Pages without a source are known by it, and a source takes those over
+    folder: Name<SCOPE_PART_BYTES_MAX>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct ListSources {
+    /// Only this project's
+    project: ScopePart,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct ListPages {
+    #[serde(flatten)]
+    source: SourceArguments,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct ImportPages {
+    #[serde(flatten)]
+    source: SourceArguments,
+    files: List<GivenFile, FILES_MAX>,
+    /// The keys of the pages that the folder no longer has, of which a new one may be a rename
+    #[schemars(extend("default" = []))]
+    missing: PageKeys,
+    /// When the files were last changed. Without a source, sections that were imported since then are not ended
+    modified_at: Option<Time>,
+    /// The `batch` of this import's last response
+    batch: Batch,
+    dry_run: bool,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct GivenFile {
+    /// From the folder. Its extension tells the syntax
+    path: Text<PATH_BYTES_MAX>,
+    /// Markdown for a Word, OpenDocument or HTML file, and plain text for a PDF
+    text: OptionalText<FILE_BYTES_MAX>,
+    /// When Git last saw it change
+    committed_at: Option<String>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct RemovePages {
+    #[serde(flatten)]
+    source: SourceArguments,
+    /// Their keys
+    pages: PageKeys,
+    /// The `batch` of the last response, so that all is restored together
+    batch: Batch,
+}
+
+output! {
+    pub(super) struct Sources {
+        sources: Vec<Source>,
+    }
+
+    pub(super) struct Source {
+        project: String,
+        source: String,
+        pages: u32,
+        sections: u32,
+    }
+
+    pub(super) struct Pages {
+        pages: Vec<StoredPage>,
+        /// The keys of pages whose sections are all gone.
+        gone: Vec<String>,
+        /// Sections that only their words find so far.
+        pending_vectors: u32,
+        /// With `folder`: the project's pages from other folders that have no source.
+        unnamed_pages?: u32,
+    }
+
+    pub(super) struct StoredPage {
+        key: String,
+        path: String,
+        sections: u32,
+        date?: Option<String>,
+        status?: String,
+    }
+
+    pub(super) struct PagesImported {
+        /// One for each file.
+        pages: Vec<PageImported>,
+        /// The batch of the trash that has the dropped sections.
+        batch?: Option<u64>,
+        dry_run: bool,
+    }
+
+    /// The counts are of sections.
+    pub(super) struct PageImported {
+        path: String,
+        created?: u32,
+        updated?: u32,
+        removed?: u32,
+        /// They came back from the trash.
+        returned?: u32,
+        /// The key that the page had.
+        renamed_from?: Option<String>,
+        /// The project has this page from another source or folder.
+        has_copy?: bool,
+        /// It is marked as a draft, so nothing of it was stored.
+        is_draft?: bool,
+        /// Why nothing of it was stored.
+        refusal?: String,
+        warnings?: Vec<String>,
+        conflicts?: Vec<VaultConflict>,
+    }
+
+    pub(super) struct PagesRemoved {
+        sections: u32,
+        batch?: Option<u64>,
+    }
+}
+
+impl SourceArguments {
+    async fn into_wire(self, cx: &Context<'_>) -> Result<Option<wire::DocumentSource>, Fault> {
+        cx.require_format(FormatVersion::EIGHTH).await?;
+        Ok(Some(wire::DocumentSource {
+            project: self.project.0,
+            name: self.source.0,
+            folder: self.folder.0,
+        }))
+    }
+}
+
+fn key_text(key: u64) -> String {
+    format!("{key:016x}")
+}
+
+fn keys_of(field: &str, given: PageKeys) -> Result<Vec<u64>, Fault> {
+    let parsed = given.0.iter().map(|key| u64::from_str_radix(&key.0, 16));
+    let keys: Result<Vec<u64>, _> = parsed.collect();
+    keys.map_err(|_| {
+        Fault::validation(
+            field,
+            format!("'{field}' takes the keys that GET /api/sources/pages lists"),
+        )
+    })
+}
+
+impl Operation for ListSources {
+    type Output = Sources;
+    const TITLE: &str = "List the sources of documents";
+    const DESCRIPTION: &str = "The sources with a name, in the projects that the caller reads.";
+    const EFFECT: Effect = Effect::Read;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        cx.require_format(FormatVersion::EIGHTH).await?;
+        let request = wire::ListSourcesRequest {
+            source: Some(wire::DocumentSource {
+                project: self.project.0,
+                ..Default::default()
+            }),
+            ..Default::default()
+        };
+        let listed = cx.send(request).await?.sources.into_iter().map(|source| Source {
+            project: source.project,
+            source: source.name,
+            pages: source.pages,
+            sections: source.sections,
+        });
+        Ok(Reply::from(Sources {
+            sources: listed.collect(),
+        }))
+    }
+}
+
+impl Operation for ListPages {
+    type Output = Pages;
+    const TITLE: &str = "List a source's pages";
+    const DESCRIPTION: &str = "Without `source` and `folder`, these are all pages of the project that have no source.";
+    const EFFECT: Effect = Effect::Read;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        let request = wire::ListSourcesRequest {
+            context: None,
+            source: self.source.into_wire(cx).await?,
+            lists_pages: true,
+        };
+        let reply = cx.send(request).await?;
+        let mut output = Pages {
+            pending_vectors: reply.pending_vectors,
+            unnamed_pages: reply.unnamed_pages,
+            ..Pages::default()
+        };
+        for page in reply.pages {
+            if page.sections == 0 {
+                output.gone.push(key_text(page.key));
+                continue;
+            }
+            output.pages.push(StoredPage {
+                key: key_text(page.key),
+                path: page.path,
+                sections: page.sections,
+                date: page.date.map(time),
+                status: page.status,
+            });
+        }
+        Ok(output.into())
+    }
+}
+
+impl Operation for ImportPages {
+    type Output = PagesImported;
+    const TITLE: &str = "Import pages";
+    const DESCRIPTION: &str = "Make each page match its file. No other page changes, and a call can be repeated.";
+    const EFFECT: Effect = Effect::IdempotentWrite;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        // A source overrules people's corrections, and its report quotes them.
+        if !self.source.source.0.trim().is_empty() {
+            cx.caller.require(KeyScopes::GRAPH_READ)?;
+        }
+        let head = wire::ImportPagesRequest {
+            source: self.source.into_wire(cx).await?,
+            missing: keys_of("missing", self.missing)?,
+            modified_at: self.modified_at.map(|at| at.0),
+            batch: self.batch.map(|batch| batch.0.into()),
+            dry_run: self.dry_run,
+            ..Default::default()
+        };
+        let mut files = Vec::new();
+        for file in self.files.0 {
+            let committed_at = file.committed_at.map(|text| times::parse(&text, cx.now)).transpose();
+            let invalid =
+                |why| Fault::validation("committed_at", format!("field 'committed_at' is a value which {why}"));
+            files.push(wire::import_pages_request::File {
+                path: file.path.0,
+                text: file.text.0,
+                committed_at: committed_at.map_err(invalid)?.map(|at| at.0),
+            });
+        }
+        let reply = Box::pin(documents::import(cx.app, cx.caller, &cx.call, head, &files)).await?;
+        let mut pages = Vec::new();
+        for (file, result) in files.into_iter().zip(reply.results) {
+            let conflicts = result.notices.into_iter().map(|notice| conflict_of(&file.path, notice));
+            pages.push(PageImported {
+                conflicts: conflicts.collect(),
+                path: file.path,
+                created: result.created,
+                updated: result.updated,
+                removed: result.removed,
+                returned: result.returned,
+                renamed_from: result.renamed_from.map(key_text),
+                has_copy: result.has_copy,
+                is_draft: result.is_draft,
+                refusal: result.refusal,
+                warnings: result.warnings,
+            });
+        }
+        Ok(Reply::from(PagesImported {
+            pages,
+            batch: reply.batch,
+            dry_run: self.dry_run,
+        }))
+    }
+}
+
+impl Operation for RemovePages {
+    type Output = PagesRemoved;
+    const TITLE: &str = "Remove pages";
+    const DESCRIPTION: &str = "Move pages to the trash. An import brings them back with their corrections.";
+    const EFFECT: Effect = Effect::Destructive;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        let request = wire::RemovePagesRequest {
+            context: None,
+            source: self.source.into_wire(cx).await?,
+            pages: keys_of("pages", self.pages)?,
+            batch: self.batch.map(|batch| batch.0.into()),
+        };
+        let reply = cx.send(request).await?;
+        Ok(Reply::from(PagesRemoved {
+            sections: reply.sections,
+            batch: reply.batch,
+        }))
+    }
+}

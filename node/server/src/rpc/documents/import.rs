@@ -1,0 +1,172 @@
+//! Brings some pages in step with their files.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use waggle_domain::base::scope::namespace_of;
+use waggle_domain::base::time::Millis;
+use waggle_domain::governance::policy::Policies;
+use waggle_domain::state::sections::ChangeSections;
+use waggle_formats::redaction::{self, covers};
+use waggle_formats::vault::documents::{Import, Page, PagePlan, Source, is_draft};
+use waggle_proto::wire::import_pages_reply::{Notice, Result as PageResult};
+use waggle_proto::wire::import_pages_request::File;
+use waggle_proto::wire::{ImportPagesReply, ImportPagesRequest};
+
+use crate::call::Call;
+use crate::engine::Engine;
+use crate::error::CallError;
+use crate::guards::redaction::{policies, with_pass};
+
+/// A call plans further pages for about this long, and writes them for as long again.
+const STEP_TIME: Duration = Duration::from_secs(4);
+/// Of one page. The report counts no further ones.
+const NOTICES_MAX: usize = 1_000;
+
+pub(in crate::rpc) async fn handle(
+    engine: &Arc<Engine>,
+    mut request: ImportPagesRequest,
+) -> Result<ImportPagesReply, CallError> {
+    let call = Call::new(engine, request.context.take())?;
+    let source = super::source_of(&call, request.source.take())?;
+    if !source.is_named() && source.folder.is_empty() {
+        return Err(CallError::invalid("source", "give a source's name, or a folder"));
+    }
+    let _lock = super::begin_write(&call, &source).await?;
+    if source.is_named() {
+        super::require_reading(&call, &source).await?;
+    }
+    let may_read = super::may_read(&call, &source.project).await?;
+    let mut reply = ImportPagesReply {
+        results: Vec::new(),
+        batch: request.batch,
+    };
+    let is_dry_run = request.dry_run;
+    let planned = plan(&call, source, request).await?;
+
+    let deadline = Instant::now() + STEP_TIME;
+    let mut has_written = false;
+    for (mut result, commands) in planned {
+        for command in commands.into_iter().filter(|_| !is_dry_run) {
+            match Box::pin(super::propose(&call, command, &mut reply.batch)).await {
+                Ok(()) => has_written = true,
+                // The caller sends this page again, and then hears of the fault if it lasts.
+                Err(_) if !reply.results.is_empty() => return Ok(reply),
+                Err(error) if has_written => return Err(error.after_a_part()),
+                Err(error) => return Err(error),
+            }
+        }
+        if !may_read {
+            result.notices.clear();
+            result.has_copy = false;
+        }
+        reply.results.push(result);
+        if Instant::now() >= deadline {
+            break;
+        }
+    }
+    Ok(reply)
+}
+
+/// For the first files of the request.
+async fn plan(
+    call: &Call,
+    source: Source,
+    request: ImportPagesRequest,
+) -> Result<Vec<(PageResult, Vec<ChangeSections>)>, CallError> {
+    let policies = policies(call).await?;
+    let author = call.principal.clone();
+    call.unfiltered()
+        .read(move |engine, rows| {
+            let deadline = Instant::now() + STEP_TIME;
+            let now = engine.now(rows);
+            let namespace = namespace_of(&source.project);
+            let mut name = source.name.clone();
+            if redact(engine, &policies, &namespace, vec![&mut name])? > 0 {
+                return Err(CallError::invalid(
+                    "source",
+                    "matches a redaction rule; choose another name",
+                ));
+            }
+            let mut import = Import::new(rows, &source, &author, now);
+            if source.is_named() {
+                import.missing = request.missing.iter().copied().collect();
+            } else {
+                import.modified_at = request.modified_at.map(Millis);
+            }
+            let mut planned = Vec::new();
+            for file in &request.files {
+                if is_draft(&file.path, &file.text) {
+                    let result = PageResult {
+                        is_draft: true,
+                        ..PageResult::default()
+                    };
+                    planned.push((result, Vec::new()));
+                    continue;
+                }
+                let page = read(engine, &policies, &namespace, file, now);
+                planned.push(result_of(page.and_then(|page| import.plan(&page))));
+                if Instant::now() >= deadline {
+                    break;
+                }
+            }
+            Ok(planned)
+        })
+        .await
+}
+
+/// A rule that refuses one page stops no other.
+fn read(engine: &Engine, policies: &Policies, namespace: &str, file: &File, now: Millis) -> Result<Page, String> {
+    let mut page = Page::read(&file.path, &file.text, file.committed_at.map(Millis), now)?;
+    redact(engine, policies, namespace, page.texts_mut()).map_err(|error| error.to_string())?;
+    Ok(page)
+}
+
+/// Returns the number of masked places.
+fn redact(
+    engine: &Engine,
+    policies: &Policies,
+    namespace: &str,
+    texts: Vec<&mut String>,
+) -> Result<usize, redaction::Error> {
+    if !covers(policies, namespace) {
+        return Ok(0);
+    }
+    with_pass(engine, policies, |pass| {
+        for text in texts {
+            pass.text(namespace, "its text", text)?;
+        }
+        Ok(pass.masked())
+    })
+}
+
+fn result_of(planned: Result<PagePlan, String>) -> (PageResult, Vec<ChangeSections>) {
+    let PagePlan { commands, report } = match planned {
+        Ok(plan) => plan,
+        Err(refusal) => {
+            let result = PageResult {
+                refusal,
+                ..PageResult::default()
+            };
+            return (result, Vec::new());
+        }
+    };
+    let notices = report.notices.into_iter().take(NOTICES_MAX).map(|notice| Notice {
+        id: notice.id.map(|id| id.bytes().to_vec()).unwrap_or_default(),
+        kind: notice.kind.word().to_owned(),
+        current: notice.current,
+        file: notice.file,
+    });
+    let result = PageResult {
+        created: report.created,
+        updated: report.updated,
+        removed: report.removed,
+        returned: report.returned,
+        renamed_from: report.renamed_from,
+        has_copy: report.has_copy,
+        warnings: report.warnings,
+        notices: notices.collect(),
+        ..PageResult::default()
+    };
+    (result, commands)
+}

@@ -1,0 +1,77 @@
+//! The sources of the projects that a caller reads, or the pages of one.
+
+use std::sync::Arc;
+
+use waggle_domain::base::scope::name_key;
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_formats::vault::documents::{Inventory, Source, sources};
+use waggle_proto::wire::list_sources_reply::{Page, Source as Listed};
+use waggle_proto::wire::{ListSourcesReply, ListSourcesRequest};
+
+use crate::call::Call;
+use crate::engine::Engine;
+use crate::error::CallError;
+
+pub(in crate::rpc) async fn handle(
+    engine: &Arc<Engine>,
+    request: ListSourcesRequest,
+) -> Result<ListSourcesReply, CallError> {
+    let call = Call::new(engine, request.context)?;
+    let source = super::source_of(&call, request.source)?;
+    call.linearize().await?;
+    let is_end_user = call.viewer.end_user.is_some();
+    call.read(move |_, rows| {
+        let mut keys = match name_key(&source.project) {
+            key if key.is_empty() && !request.lists_pages => rows.project_keys("", usize::MAX),
+            key => vec![key],
+        };
+        // The caller's view has every row of a section, but only the projects that they read.
+        // Of the project for everybody, an end user reads only a part.
+        keys.retain(|key| rows.project(key).is_some() && !(is_end_user && key.is_empty()));
+        Ok(match keys.first() {
+            Some(_) if request.lists_pages => pages_of(rows, &source),
+            _ => sources_of(rows, &keys),
+        })
+    })
+    .await
+}
+
+fn count(number: usize) -> u32 {
+    u32::try_from(number).unwrap_or(u32::MAX)
+}
+
+fn sources_of(rows: TenantRows<'_>, keys: &[String]) -> ListSourcesReply {
+    let mut reply = ListSourcesReply::default();
+    for key in keys {
+        let project = rows.project(key).unwrap_or_default().name;
+        reply
+            .sources
+            .extend(sources(rows, key).into_iter().map(|source| Listed {
+                project: project.clone(),
+                name: source.name,
+                pages: count(source.pages),
+                sections: count(source.sections),
+            }));
+    }
+    reply
+}
+
+fn pages_of(rows: TenantRows<'_>, source: &Source) -> ListSourcesReply {
+    let inventory = Inventory::of(rows, source);
+    let mut reply = ListSourcesReply {
+        pending_vectors: count(inventory.pending_vectors(rows)),
+        unnamed_pages: count(inventory.unnamed_pages),
+        ..ListSourcesReply::default()
+    };
+    for (key, page) in inventory.pages {
+        reply.pages.push(Page {
+            key,
+            path: page.path,
+            sections: count(page.sections.len()),
+            date: page.date.map(|at| at.0),
+            status: page.status,
+        });
+    }
+    reply.pages.sort_by(|a, b| a.path.cmp(&b.path));
+    reply
+}

@@ -1,0 +1,103 @@
+//! `waggle import --documents --source`, against a server. `formats/tests/documents` has the matching of sections.
+
+mod converters;
+mod erasure;
+mod folders;
+mod reading;
+
+use std::path::PathBuf;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use waggle_tests::company::{ALL, Caller, text};
+use waggle_tests::server::Dev;
+use waggle_tests::workspace;
+
+const IMPORT: &str = "import --documents --project handbook --source wiki";
+
+/// A server, Cara who imports the folder `wiki`, and Ben who reads it.
+struct Office {
+    dev: Dev,
+    operator: Caller,
+    cara: Caller,
+    ben: Caller,
+    home: TempDir,
+}
+
+impl Office {
+    async fn start() -> Result<Self> {
+        let home = tempfile::tempdir()?;
+        let dev = Dev::start(&home.path().join("data"))?;
+        let operator = Caller::operator(&dev)?;
+        Ok(Self {
+            cara: operator.issue("Cara", json!({})).await?,
+            ben: operator.issue("Ben", json!({"scopes": ALL})).await?,
+            dev,
+            operator,
+            home,
+        })
+    }
+
+    fn path(&self, file: &str) -> PathBuf {
+        self.home.path().join(file)
+    }
+
+    fn write(&self, file: &str, bytes: impl AsRef<[u8]>) -> Result<()> {
+        let path = self.path(file);
+        std::fs::create_dir_all(path.parent().context("a folder")?)?;
+        Ok(std::fs::write(path, bytes)?)
+    }
+
+    fn command(&self, program: impl AsRef<std::ffi::OsStr>, words: &str) -> tokio::process::Command {
+        let mut command = tokio::process::Command::new(program);
+        command.args(words.split(' ')).current_dir(&self.home).env_clear();
+        command.env("HOME", self.home.path());
+        command.envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
+        command
+    }
+
+    fn waggle(&self, caller: &Caller, words: &str) -> Result<tokio::process::Command> {
+        let mut command = self.command(workspace::binary()?, words);
+        command.arg("--json");
+        command.env("WAGGLE_URL", &self.dev.mcp_url);
+        command.env("WAGGLE_KEY", &caller.key);
+        Ok(command)
+    }
+
+    async fn import_as(&self, caller: &Caller, words: &str) -> Result<Value> {
+        let (code, report, errors) = attempt(self.waggle(caller, &format!("{IMPORT} {words}"))?).await?;
+        ensure!(code == 0, "{report} {errors}");
+        Ok(report)
+    }
+
+    async fn import(&self, words: &str) -> Result<Value> {
+        self.import_as(&self.cara, words).await
+    }
+
+    async fn nodes(&self) -> Result<Vec<Value>> {
+        let listed = self.ben.get("/api/graph/nodes?project=handbook").await?;
+        Ok(listed["nodes"].as_array().context("a list")?.clone())
+    }
+
+    /// Of the current sections, sorted.
+    async fn texts(&self) -> Result<Vec<String>> {
+        let mut all = Vec::from_iter(self.nodes().await?.iter().map(|node| text(node, "/content").to_owned()));
+        all.sort();
+        Ok(all)
+    }
+
+    async fn id_of(&self, words: &str) -> Result<String> {
+        let nodes = self.nodes().await?;
+        let node = nodes.iter().find(|node| text(node, "/content").contains(words));
+        Ok(text(node.context("no such section")?, "/id").to_owned())
+    }
+}
+
+/// The exit code, the report and the errors.
+async fn attempt(mut command: tokio::process::Command) -> Result<(i32, Value, String)> {
+    let done = command.output().await?;
+    let report = serde_json::from_slice(&done.stdout).unwrap_or_default();
+    let errors = String::from_utf8_lossy(&done.stderr).into_owned();
+    Ok((done.status.code().context("an exit code")?, report, errors))
+}

@@ -1,0 +1,62 @@
+//! Word, OpenDocument, HTML and PDF files, through the real `pandoc` and `pdftotext`.
+
+use anyhow::{Result, ensure};
+
+use super::{IMPORT, Office, attempt};
+
+/// A PDF of one page with these drawing commands. Readers rebuild the missing table of offsets.
+fn pdf(commands: &str) -> String {
+    format!(
+        "%PDF-1.4\n1 0 obj <</Type /Catalog /Pages 2 0 R>> endobj\n2 0 obj <</Type /Pages /Kids [3 0 R] /Count 1>> endobj\n\
+         3 0 obj <</Type /Page /Parent 2 0 R /MediaBox [0 0 600 800] /Contents 4 0 R \
+         /Resources <</Font <</F <</Type /Font /Subtype /Type1 /BaseFont /Helvetica>>>>>>>> endobj\n\
+         4 0 obj <</Length {}>> stream\n{commands}\nendstream endobj\ntrailer <</Root 1 0 R>>\n%%EOF\n",
+        commands.len()
+    )
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_kind_is_read_and_a_bad_file_stops_no_other() -> Result<()> {
+    let office = Office::start().await?;
+    office.write("secret.txt", "Not for anybody.")?;
+    let frame = format!("<iframe src=\"{}\"></iframe>", office.path("secret.txt").display());
+    office.write(
+        "wiki/page.html",
+        format!("<h1>Pets</h1><p>Dogs are welcome.</p><script>x()</script>{frame}"),
+    )?;
+    office.write("days.md", "# Days\n\nWe have 25 days.\n")?;
+    for kind in ["docx", "odt"] {
+        let (code, _, errors) = attempt(office.command("pandoc", &format!("days.md -o wiki/days.{kind}"))).await?;
+        ensure!(code == 0, "{errors}");
+    }
+    let table = "BT /F 12 Tf 72 700 Td (Oslo) Tj 200 0 Td (90) Tj -200 -14 Td (Lyon) Tj 200 0 Td (70) Tj ET";
+    office.write("wiki/lunch.pdf", pdf(table))?;
+    office.write("wiki/scan.pdf", pdf("72 72 100 100 re f"))?;
+    office.write("wiki/broken.docx", "no archive")?;
+    let expected = [
+        "days.docx › Days\nWe have 25 days.",
+        "days.odt › Days\nWe have 25 days.",
+        "lunch.pdf\nOslo 90\nLyon 70",
+        "page.html › Pets\nDogs are welcome.",
+    ];
+
+    let (_, report, errors) = attempt(office.waggle(&office.cara, &format!("{IMPORT} wiki"))?).await?;
+    assert_eq!(office.texts().await?, expected, "{report} {errors}");
+    let skipped = report["skipped"].to_string();
+    assert!(
+        skipped.contains("broken.docx") && skipped.contains("may be a scan"),
+        "{skipped}"
+    );
+
+    // A machine without the programs names them, and takes no page away.
+    let mut bare = office.waggle(&office.cara, &format!("{IMPORT} --yes wiki"))?;
+    bare.env("PATH", office.path("nothing"));
+    let (code, report, _) = attempt(bare).await?;
+    let skipped = report["skipped"].to_string();
+    assert!(
+        code != 0 && skipped.contains("install pandoc") && skipped.contains("poppler-utils"),
+        "{report}"
+    );
+    assert_eq!(office.texts().await?, expected);
+    Ok(())
+}

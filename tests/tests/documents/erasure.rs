@@ -1,0 +1,145 @@
+//! What an erasure takes of a source, and what no import brings back.
+
+use anyhow::Result;
+use serde_json::{Value, json};
+use waggle_tests::company::{note, text};
+use waggle_tests::operator::Operator;
+
+use super::{IMPORT, Office, attempt};
+
+impl Office {
+    async fn erase(&self, selector: &str, stdin: &str) -> Result<Value> {
+        let operator = Operator::of(&self.dev)?;
+        let (code, report, errors) = operator.attempt(&format!("erase {selector}"), stdin).await?;
+        assert_eq!(code, Some(0), "{report} {errors}");
+        Ok(report)
+    }
+
+    /// With earlier versions, evidence and the trash.
+    async fn everything(&self) -> Result<String> {
+        let export = self.ben.get("/api/graph/export?format=json&secrets=include").await?;
+        Ok(format!(
+            "{export} {}",
+            self.ben.get("/api/trash?with_texts=true").await?
+        ))
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_source_outlives_its_importer_and_their_other_imports_do_not() -> Result<()> {
+    let office = Office::start().await?;
+    office.write("wiki/days.md", "We have 25 days.")?;
+    office.write("wiki/pets.md", "Dogs are welcome.")?;
+    office.import("wiki").await?;
+    // Her import ends a colleague's correction, which stays ended.
+    let mut correction = note("handbook", "We have 26 days");
+    correction["supersedes"] = json!([office.id_of("25").await?]);
+    office.ben.tool("store_node", correction).await?;
+    office.write("wiki/days.md", "We have 28 days.")?;
+    office.import("wiki").await?;
+    office.write("own/plan.md", "My own plan.")?;
+    for words in ["--project handbook own", "--project .personal --source mine own"] {
+        let (code, _, errors) = attempt(office.waggle(&office.cara, &format!("import --documents {words}"))?).await?;
+        assert_eq!(code, 0, "{errors}");
+    }
+    let section = office
+        .ben
+        .get(&format!("/api/graph/nodes/{}", office.id_of("Dogs").await?))
+        .await?;
+    let author = text(&section, "/author").to_owned();
+
+    let report = office.erase(&format!("--author {author}"), "").await?;
+    assert_eq!(report["sources"], json!([{"project": "handbook", "source": "wiki"}]));
+    assert_eq!(
+        office.texts().await?,
+        ["days.md\nWe have 28 days.", "pets.md\nDogs are welcome."]
+    );
+    let left = office.everything().await?;
+    for gone in [author.as_str(), "Cara", "own plan"] {
+        assert!(!left.contains(gone), "{gone}: {left}");
+    }
+    assert_eq!(office.import_as(&office.ben, "wiki").await?["nodes_unchanged"], 2);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_erased_text_stays_out_whatever_changes_around_it() -> Result<()> {
+    let office = Office::start().await?;
+    let secret = "Call Zebulon Quist at home.";
+    office.write("wiki/help.md", format!("# Night\n{secret}\n# Day\nAsk the desk.\n"))?;
+    office.import("wiki").await?;
+    office.erase("--stdin", "Zebulon Quist").await?;
+
+    for (path, page) in [
+        (
+            "help.md",
+            format!("# Night\nStay calm.\n\n{secret}\n# Day\nAsk the desk.\n"),
+        ),
+        (
+            "help.md",
+            format!("# Late\nStay calm. {secret} Then wait.\n# Day\nAsk the desk.\n"),
+        ),
+        ("moved/new.md", format!("Stay calm.\n\n- {secret}\n")),
+    ] {
+        office.write(&format!("wiki/{path}"), page)?;
+        office.import("wiki").await?;
+        let left = office.everything().await?;
+        assert!(!left.contains("Zebulon"), "{left}");
+        assert!(left.contains("Stay calm.") && left.contains("Ask the desk."), "{left}");
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_erased_section_stays_out_of_a_renamed_page_and_of_other_imports() -> Result<()> {
+    let office = Office::start().await?;
+    let rest = "# Day\nAsk the desk. It opens at nine. It closes at five.\n";
+    office.write(
+        "wiki/help.md",
+        format!("# Night\nThe code is 4711. Use it twice.\n{rest}"),
+    )?;
+    office.import("wiki").await?;
+    office
+        .erase(&format!("--memory {}", office.id_of("4711").await?), "")
+        .await?;
+
+    std::fs::remove_file(office.path("wiki/help.md"))?;
+    office.write(
+        "wiki/desk.md",
+        format!("# Night\nThe code is 4711. Use it once.\n{rest}"),
+    )?;
+    let others = ["--documents --source other", "--documents", "--dry-run"];
+    let others = others.map(|words| format!("import {words} --project handbook"));
+    for words in [IMPORT, IMPORT, &others[0], &others[1]] {
+        let (code, report, errors) = attempt(office.waggle(&office.cara, &format!("{words} wiki"))?).await?;
+        assert_eq!(code, 0, "{report} {errors}");
+        assert!(!office.everything().await?.contains("4711"), "{words}");
+    }
+    office.id_of("Use it once").await?;
+
+    // Without `--documents`, the file would be stored whole.
+    office.write("copy/desk.md", std::fs::read(office.path("wiki/desk.md"))?)?;
+    let (_, report, _) = attempt(office.waggle(&office.cara, &format!("{} copy", others[2]))?).await?;
+    assert_eq!(report["nodes_created"], 0, "{report}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_erased_heading_takes_its_text_only_while_the_file_has_it() -> Result<()> {
+    let office = Office::start().await?;
+    office.write("wiki/pets.md", "Dogs are welcome.")?;
+    office.write("wiki/help.md", "# Zebulon Quist\nAsk at the desk.\n")?;
+    office.import("wiki").await?;
+    office.erase("--stdin", "Zebulon Quist").await?;
+    for (heading, is_there) in [
+        ("Zebulon Quist", false),
+        ("The caretaker", true),
+        ("Zebulon Quist", false),
+    ] {
+        office.write("wiki/help.md", format!("# {heading}\nAsk at the desk.\n"))?;
+        office.import("wiki").await?;
+        assert!(!office.everything().await?.contains("Zebulon"));
+        assert_eq!(office.id_of("Ask at the desk").await.is_ok(), is_there, "{heading}");
+    }
+    Ok(())
+}
