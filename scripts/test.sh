@@ -32,7 +32,7 @@ list_tests_not_run() {
     while IFS=: read -r file reason; do
         skip_step "a test in $file" "$reason"
     done < <(git grep -E '^ *#\[ignore' -- '*.rs' | sed -E 's/: *#\[ignore( = ")?/:/; s/"?\]$//')
-    for flag in avx2 avx512_vnni asimddp; do
+    for flag in avx2 avx512bw avx512_vnni asimddp; do
         grep -qsw $flag /proc/cpuinfo || skip_step "the encoder with $flag" "this processor does not report it"
     done
 }

@@ -3,6 +3,7 @@
 mod converters;
 mod erasure;
 mod folders;
+mod ranking;
 mod reading;
 
 use std::path::PathBuf;

@@ -99,8 +99,8 @@ async fn an_earlier_moment_keeps_the_later_erasure() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn importing_the_released_folder_again_keeps_the_deletion_and_the_edit() -> Result<()> {
-    // A source takes the pages over from their own folder, and from a copy elsewhere.
-    for (folder, source) in [("wiki", ""), ("wiki", "--source wiki"), ("copy", "--source wiki")] {
+    // The fixture's folder had another path, so only a source finds its pages again.
+    for (folder, source) in [("wiki", "--source wiki"), ("copy", "--source wiki")] {
         let fixture = Fixture::unpack("format-7")?;
         let dev = fixture.start("data")?;
         let admin = fixture.person(&dev, "admin_key")?;

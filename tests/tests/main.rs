@@ -41,6 +41,7 @@ mod leaks;
 mod many_clients;
 mod mishaps;
 mod moves;
+mod news;
 mod operations;
 mod people;
 mod pinned;

@@ -39,11 +39,19 @@ impl Lines<'_> {
         let was_said = memory.confidence != u32::from(Confidence::Explicit.number());
         let mut wording = Wording::of_memory(memory);
         // Whoever imported a project's source has not written it.
-        if attributes.source().is_some() && memory.editor.is_empty() {
+        if attributes.source().is_some() && memory.editor.is_empty() && hit.imported == 0 {
             wording.written_by.clear();
         }
         let mut marks = self.origin(&memory.origin_site, &memory.relaying_site, &wording);
         marks.extend(self.scope_marks(memory.scope.as_ref(), attributes.audience("") == Audience::Team));
+        if hit.imported > 0 {
+            let what = match attributes.is_document() {
+                true => "Sections of documents that were imported or changed",
+                false => "Earlier memories that were imported",
+            };
+            let text = format!("{what}: {}, such as {}", hit.imported, memory.label);
+            return line(&memory.id, memory.updated_at, &marks, &text);
+        }
         let quotes_assistant = wording.written_as == TAG && attributes.is_only_assistants();
         marks.extend(quotes_assistant.then(|| "assistant".to_owned()));
         // A curator writes "the user" for whoever it quotes.

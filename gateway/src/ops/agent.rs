@@ -78,6 +78,7 @@ pub(super) static QUERY_GRAPH: AgentTool = AgentTool {
         "query",
         "queries",
         "order",
+        "since",
         "project",
         "token_budget",
         "as_of",

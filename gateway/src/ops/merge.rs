@@ -10,6 +10,13 @@ const WEAK_WEIGHT: f32 = 0.3;
 
 /// Keeps `limit` memories and `limit` turns. A hit has the excerpt of the query that ranked it best.
 pub(super) fn merge(mut replies: Vec<QueryReply>, limit: usize) -> QueryReply {
+    // News are the same for every wording, and answer only if none has found anything.
+    let has_hits = |reply: &QueryReply| !reply.is_news && !reply.weak && !reply.ranking.is_empty();
+    if replies.iter().any(has_hits) {
+        replies.retain(|reply| !reply.is_news);
+    } else if let Some(news) = replies.iter().position(|reply| reply.is_news) {
+        return replies.swap_remove(news);
+    }
     replies.sort_by_key(|reply| reply.ranking.is_empty());
     if replies.get(1).is_none_or(|second| second.ranking.is_empty()) {
         return replies.into_iter().next().unwrap_or_default();

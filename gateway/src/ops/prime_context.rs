@@ -145,6 +145,7 @@ impl Operation for PrimeContext {
                 output.projects_omitted = directory.omitted;
             }
         }
+        notes.extend(caller_note(cx).filter(|_| cx.surface == Surface::Agent));
         let rules = rules_of(&found);
         notes.extend((rules.len() > 1).then(|| PRECEDENCE.to_owned()));
         let names = cx.names_of(&found.nodes, &[&found.turns, &found.quotes], &[]).await;
@@ -168,6 +169,16 @@ impl Operation for PrimeContext {
         }
         Ok(reply)
     }
+}
+
+/// The caller's own lines name no writer. An end user is not the application whose key they use.
+fn caller_note(cx: &Context<'_>) -> Option<String> {
+    let identity = &cx.caller.identity;
+    let owner = identity.owner.as_ref().filter(|_| identity.end_user.is_none())?;
+    let name = Some(serde_json::json!(owner.name)).filter(|_| !owner.name.is_empty())?;
+    Some(format!(
+        "You act for {name}. Lines that name no writer are theirs, or from documents"
+    ))
 }
 
 fn summary(found: &wire::PrimeReply) -> String {

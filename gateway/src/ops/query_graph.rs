@@ -22,6 +22,9 @@ pub(super) struct QueryGraph {
     /// Shows the best hits by when they were said
     #[schemars(extend("x-hidden" = true))]
     order: Order,
+    /// The period starts then. With a blank query, lists what is new
+    #[schemars(extend("x-hidden" = true))]
+    since: Option<Time>,
     #[serde(flatten)]
     scope: Scope,
     max_nodes: Int<1, NODES_MAX, 20>,
@@ -151,7 +154,8 @@ impl Operation for QueryGraph {
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
-        if self.query.0.trim().is_empty() && self.node_types.0.is_empty() && self.tags.0.is_empty() {
+        let is_list = !self.node_types.0.is_empty() || !self.tags.0.is_empty() || self.since.is_some();
+        if self.query.0.trim().is_empty() && !is_list {
             return Err(Fault::validation(
                 "query",
                 "field 'query' is blank; ask something, or give node_types or tags",
@@ -189,6 +193,14 @@ impl Operation for QueryGraph {
             } else {
                 0
             },
+            // Several queries' hits are ranked anew, and their discussions could overlap.
+            reply_bytes: if wants_thread && queries.len() == 1 {
+                self.paging.bytes()
+            } else {
+                0
+            },
+            since: self.since.map(|at| at.0),
+            lists_news: compact,
             recorded_until: cx.first_page_stamp(),
             shown: cx
                 .walk
@@ -233,7 +245,14 @@ impl Operation for QueryGraph {
         } else {
             output.hint.clone()
         };
-        let notes = [output.warnings.as_slice(), &[hint]].concat();
+        let mut notes = [output.warnings.as_slice(), &[hint]].concat();
+        let has_default_project =
+            !cx.names_project && !cx.scope.project.is_empty() && cx.caller.identity.end_user.is_none();
+        if compact && has_default_project && (found.weak || !found.empty_reason.is_empty()) {
+            notes.push(
+                "only this connection's project was searched; with the project .all, other projects are too".to_owned(),
+            );
+        }
         let mut items = cx.unseen(items(
             &found,
             &passages,

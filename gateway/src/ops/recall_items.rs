@@ -54,11 +54,7 @@ pub(super) fn items(
             .iter()
             .any(|turn| turn.turn_id == thread.hit_id && !turn.context)
     };
-    let threads = if found.threads.iter().all(is_shown) {
-        found.threads.as_slice()
-    } else {
-        &[]
-    };
+    let threads = Vec::from_iter(found.threads.iter().filter(|thread| is_shown(thread)));
     let is_in_thread = |side: &wire::TurnHit| {
         let mut parts = threads.iter().flat_map(|thread| &thread.turns);
         parts.any(|part| part.turn_id == side.turn_id && (!part.truncated || part.text.len() >= side.text.len()))
@@ -84,6 +80,7 @@ pub(super) fn items(
             },
         );
         let is_repeat = layout.compact
+            && !found.is_news
             && super::page::origin(memory) == "extracted"
             && (memory.state == "current" && memory.conflicts.is_empty())
             && found.turns.iter().any(|turn| {
@@ -111,12 +108,13 @@ pub(super) fn items(
                     Some((id, _)) => lines.turn_as(id, side),
                     None => lines.turn(side),
                 };
-                let texts: Vec<String> = if threads.iter().any(|thread| thread.hit_id == sides[0].turn_id) {
+                let is_own = |thread: &&wire::Thread| thread.hit_id == sides[0].turn_id;
+                let texts: Vec<String> = if threads.iter().any(is_own) {
                     let of_thread = |thread: &wire::Thread| {
                         let notes = lines.thread(thread).split_off(thread.turns.len());
                         thread.turns.iter().map(line).chain(notes).collect::<Vec<_>>()
                     };
-                    threads.iter().flat_map(of_thread).collect()
+                    threads.iter().copied().filter(is_own).flat_map(of_thread).collect()
                 } else {
                     let mut sides: Vec<&wire::TurnHit> = sides.iter().filter(|side| !is_in_thread(side)).collect();
                     sides.sort_by_key(|side| side.turn_index);
@@ -138,7 +136,7 @@ pub(super) fn items(
     }
     let mut items = Vec::from_iter(items.into_iter().flatten());
     // Lists stay sorted by score.
-    if lines.is_some() && matches!(layout.order, Order::Relevance) {
+    if lines.is_some() && !found.is_news && matches!(layout.order, Order::Relevance) {
         super::page_order::group(&mut items, &found.nodes);
     }
     items

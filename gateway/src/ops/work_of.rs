@@ -71,7 +71,7 @@ pub(super) async fn find(
     if !sessions.is_empty() {
         "conversations by their titles; memory_replay opens one".clone_into(&mut listed.hint);
     }
-    if !notes.is_empty() && !found.weak {
+    if !notes.is_empty() && !found.weak && !found.is_news {
         listed.nodes.extend(found.nodes.iter().take(MATCHES_KEPT).cloned());
     }
     for note in notes.into_iter().take(request.max_nodes as usize) {

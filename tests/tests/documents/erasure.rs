@@ -55,9 +55,12 @@ async fn a_source_outlives_its_importer_and_their_other_imports_do_not() -> Resu
         ["days.md\nWe have 28 days.", "pets.md\nDogs are welcome."]
     );
     let left = office.everything().await?;
-    for gone in [author.as_str(), "Cara", "own plan"] {
+    for gone in ["Cara", "own plan"] {
         assert!(!left.contains(gone), "{gone}: {left}");
     }
+    // As after any erasure, the record of a deletion keeps the ID of the key that made it.
+    let memories = office.ben.get("/api/graph?include_invalidated=true").await?.to_string();
+    assert!(memories.contains("Dogs") && !memories.contains(&author), "{memories}");
     assert_eq!(office.import_as(&office.ben, "wiki").await?["nodes_unchanged"], 2);
     Ok(())
 }

@@ -5,6 +5,7 @@
 //! vector: a text that the model cannot read gets none.
 
 mod cross;
+mod divided;
 pub mod folder;
 mod kernel;
 mod model;
@@ -25,6 +26,8 @@ use tokenizer::{Tokenizer, Tokens};
 use weights::Packed;
 
 pub use cross::{CrossEncoder, CrossEncoderError};
+#[doc(hidden)]
+pub use divided::Divided;
 pub use kernel::{Kernel, KernelChoice, UnknownKernel};
 pub use pool::{EncoderPool, PoolStopped, Priority, QueueFull, Receiver};
 pub use vector::{BadVector, Vector};
@@ -185,15 +188,7 @@ impl Encoder {
     }
 
     fn encode(&self, tokens: &Tokens) -> Option<Vector> {
-        let mut scratch = self.spare.lock().pop().unwrap_or_default();
-        self.engine.forward(Forward {
-            model: &self.model,
-            ids: &tokens.ids,
-            scratch: &mut scratch,
-        });
-        let vector = Vector::from_floats(&scratch.pooled);
-        self.spare.lock().push(scratch);
-        vector
+        self.pass(&tokens.ids, &[]).pop().flatten()
     }
 }
 

@@ -308,6 +308,13 @@ impl Scratch {
         &self.hidden[..DIMENSIONS]
     }
 
+    /// The mean of the last layer's outputs for these tokens, after a pass. It takes the place of `pooled`.
+    pub(super) fn mean_of(&mut self, tokens: Range<usize>) -> &[f32] {
+        let rows = &self.hidden[tokens.start * DIMENSIONS..tokens.end * DIMENSIONS];
+        float::mean_rows(rows, &mut self.pooled);
+        &self.pooled
+    }
+
     /// From now on notes what goes into every matrix of `model`.
     pub(super) fn observe(&mut self, model: &Model) {
         let mut observed = Observed::new();

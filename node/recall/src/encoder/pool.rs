@@ -14,7 +14,7 @@ use parking_lot::{Condvar, Mutex};
 use tokio::sync::oneshot;
 use waggle_config::runtime::fair_queue::{FairQueue, Flow};
 
-use super::{Embedding, Encoder};
+use super::{Divided, Embedding, Encoder};
 
 /// Before the first text was measured; about one core of a small server.
 const NANOS_PER_TOKEN_ASSUMED: u64 = 180_000;
@@ -101,13 +101,13 @@ struct Queue {
 struct Text {
     batch: Arc<Mutex<Batch>>,
     index: usize,
-    text: String,
+    text: Divided,
     priority: Priority,
     tokens: usize,
 }
 
 struct Batch {
-    done: Vec<Option<Embedding>>,
+    done: Vec<Option<Vec<Embedding>>>,
     missing: usize,
     answer: Option<oneshot::Sender<Vec<Embedding>>>,
 }
@@ -149,6 +149,12 @@ impl EncoderPool {
 
     /// As [`submit`](Self::submit), in the turns of one key. A key that fills half of the queue gets no more room.
     pub fn submit_for(&self, flow: &Flow, priority: Priority, texts: Vec<String>) -> Result<Receiver, QueueFull> {
+        self.submit_divided(flow, priority, texts.into_iter().map(Divided::from).collect())
+    }
+
+    /// As [`submit_for`](Self::submit_for). The embeddings of a text's passages follow its own.
+    #[doc(hidden)]
+    pub fn submit_divided(&self, flow: &Flow, priority: Priority, texts: Vec<Divided>) -> Result<Receiver, QueueFull> {
         let (answer, receiver) = oneshot::channel();
         let receiver = Receiver(receiver);
         if texts.is_empty() {
@@ -157,7 +163,6 @@ impl EncoderPool {
             return Ok(receiver);
         }
         let shared = &self.0.shared;
-        let encoder = &shared.encoder;
         let batch = Arc::new(Mutex::new(Batch {
             done: vec![None; texts.len()],
             missing: texts.len(),
@@ -181,7 +186,7 @@ impl EncoderPool {
             let tokens = if priority == Priority::Late {
                 0
             } else {
-                estimated_tokens(&text, encoder.tokens_max())
+                self.estimated_tokens_of(&text)
             };
             queue.tokens += tokens;
             queue.push(
@@ -221,6 +226,12 @@ impl EncoderPool {
     /// Tokens of a text for [`estimated_wait`](Self::estimated_wait), from its length alone.
     pub fn estimated_tokens(&self, text: &str) -> usize {
         estimated_tokens(text, self.0.shared.encoder.tokens_max())
+    }
+
+    /// The same for a text whose passages may take further passes.
+    #[doc(hidden)]
+    pub fn estimated_tokens_of(&self, text: &Divided) -> usize {
+        estimated_tokens(&text.text, text.rows() * self.0.shared.encoder.tokens_max())
     }
 
     /// Texts that no thread has begun.
@@ -291,14 +302,14 @@ impl Shared {
     fn work(&self) {
         while let Some(text) = self.wait_for_text() {
             let wanted = !text.batch.lock().is_cancelled();
-            let embedding = wanted.then(|| self.encode(&text.text));
+            let embeddings = wanted.then(|| self.encode(&text.text));
             // Before the answer goes out: who has it sees a queue without this text.
             {
                 let mut queue = self.queue.lock();
                 queue.tokens = queue.tokens.saturating_sub(text.tokens);
             }
-            if let Some(embedding) = embedding {
-                text.batch.lock().put(text.index, embedding);
+            if let Some(embeddings) = embeddings {
+                text.batch.lock().put(text.index, embeddings);
             }
         }
     }
@@ -316,18 +327,18 @@ impl Shared {
         }
     }
 
-    fn encode(&self, text: &str) -> Embedding {
+    fn encode(&self, text: &Divided) -> Vec<Embedding> {
         let begun = now();
-        let embedding = self.encoder.embed(text);
+        let embeddings = self.encoder.embed_divided(text);
         // Texts without a vector took no time worth measuring.
-        if embedding.vector.is_some() {
+        if let Some(embedding) = embeddings.first().filter(|whole| whole.vector.is_some()) {
             let nanos = begun.elapsed().as_nanos() as u64 / embedding.tokens as u64;
             // One part in eight: a single slow text does not turn the estimate. Lost updates do no harm.
             let before = self.nanos_per_token.load(Ordering::Relaxed);
             let after = before - before / 8 + nanos / 8;
             self.nanos_per_token.store(after.max(1), Ordering::Relaxed);
         }
-        embedding
+        embeddings
     }
 }
 
@@ -336,15 +347,15 @@ impl Batch {
         self.answer.as_ref().is_none_or(oneshot::Sender::is_closed)
     }
 
-    fn put(&mut self, index: usize, embedding: Embedding) {
-        if self.done[index].replace(embedding).is_none() {
+    fn put(&mut self, index: usize, embeddings: Vec<Embedding>) {
+        if self.done[index].replace(embeddings).is_none() {
             self.missing -= 1;
         }
         if self.missing == 0
             && let Some(answer) = self.answer.take()
         {
             // A receiver that went away no longer wants it.
-            let _ = answer.send(self.done.drain(..).flatten().collect());
+            let _ = answer.send(self.done.drain(..).flatten().flatten().collect());
         }
     }
 }

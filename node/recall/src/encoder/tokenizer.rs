@@ -36,6 +36,11 @@ pub(super) struct Tokens {
 }
 
 impl Tokens {
+    /// Without the marks.
+    pub(super) fn content(&self) -> &[u32] {
+        &self.ids[1..self.ids.len() - 1]
+    }
+
     /// Whether a vector of these tokens would say something about the text. The vocabulary is English: of a text in
     /// another script often only unknown marks are left, and all such texts would look alike.
     pub(super) fn carry_meaning(&self) -> bool {
@@ -145,6 +150,19 @@ impl Tokenizer {
             truncated,
             unknown_count,
         }
+    }
+
+    /// One input of the first texts, as many as fit whole. The first always does.
+    pub(super) fn join(&self, texts: &[Tokens]) -> Vec<u32> {
+        let mut ids = vec![self.start];
+        for text in texts {
+            if ids.len() + text.content().len() >= self.tokens_max {
+                break;
+            }
+            ids.extend(text.content());
+        }
+        ids.push(self.end);
+        ids
     }
 
     /// Tokens of the whole text, marks included, as if there were no longest input.

@@ -29,6 +29,7 @@ mod ranking;
 mod rows;
 mod scoring;
 mod search;
+mod sections;
 mod segments;
 mod selection;
 mod statements;

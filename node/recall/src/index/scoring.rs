@@ -110,7 +110,11 @@ impl<'a> Scorer<'a> {
         };
         // A few words that were cut out of a turn resemble many a question by chance.
         let leading = scored.iter().filter(|one| !self.is_part_of_a_turn(one.slot as usize));
-        judged.extend(leading.take(JUDGED_HITS).map(|one| (self.place(one), is_strong(one))));
+        for one in leading.take(JUDGED_HITS) {
+            // The pipeline judges a section, because that takes its text.
+            let is_section = self.index.has_section_in(one.slot as usize);
+            judged.push((self.place(one), is_strong(one) && !is_section));
+        }
         self.merge(scored, self.query.limit)
     }
 

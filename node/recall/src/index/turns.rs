@@ -1,5 +1,6 @@
 //! The turns around a turn, without reading them.
 
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use waggle_domain::base::id::{Item, TurnId};
@@ -53,6 +54,22 @@ impl TenantIndex {
             slots.filter_map(|slot| index.turn_in(slot)).collect()
         });
         near.unwrap_or_default()
+    }
+
+    /// How many named speakers a turn's session has near it.
+    pub(crate) fn speakers_around(&self, id: TurnId) -> usize {
+        const REACH: u32 = 100;
+        let count = self.with_slot(Item::Turn(id), |index, slot| {
+            let columns = &index.columns;
+            let position = columns.turn_index[slot];
+            let positions = position.saturating_sub(REACH)..=position.saturating_add(REACH);
+            let near = index.chains.within(columns.chain[slot], positions);
+            let mut speakers = BTreeSet::from_iter(near.map(|near| columns.speaker[near as usize]));
+            speakers.remove(&0);
+            // Without a session, the neighbours may be from any conversation.
+            if columns.session[slot] == 0 { 0 } else { speakers.len() }
+        });
+        count.unwrap_or(0)
     }
 
     /// False for a memory that came from no turn, and for a reply that is long itself.

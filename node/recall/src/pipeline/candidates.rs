@@ -9,7 +9,6 @@ use waggle_language::text::cues::{names_subject, subject_terms};
 use super::request::Context;
 use crate::index::{External, Filter, Hit, IndexAnswer, IndexQuery, Preferences, QueryVector};
 use crate::rank::Tuning;
-use crate::rank::durability::MODEL;
 
 /// Hits that are looked at for one page. Memories and turns share a ranking, so it is a good deal more than is shown.
 const HITS_MAX: usize = 800;
@@ -99,18 +98,8 @@ fn favour_period(cx: &Context<'_>, hits: &mut Vec<Hit>, mut within: Vec<Hit>) {
     hits.sort_by(|a, b| a.superseded.cmp(&b.superseded).then(b.score.total_cmp(&a.score)));
 }
 
-/// Whether even the best hits are probably unrelated. The threshold is measured for the built-in model only.
-pub(super) fn is_weak(cx: &Context<'_>, found: &Found<'_>) -> bool {
-    let is_measured = cx
-        .request
-        .vector
-        .as_ref()
-        .is_some_and(|vector| vector.model.starts_with(MODEL));
-    is_measured && found.answer.weak
-}
-
 /// The query without the words that name its period.
-fn without_time_words(cx: &Context<'_>) -> String {
+pub(super) fn without_time_words(cx: &Context<'_>) -> String {
     let time_words = cx.request.intent.words.iter().flat_map(|words| words.split(' '));
     let time_words: Vec<String> = time_words.map(bare).collect();
     let words = cx.request.query.split_whitespace();

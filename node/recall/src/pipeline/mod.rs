@@ -4,11 +4,14 @@
 
 mod budget;
 mod candidates;
+mod discussion;
 mod empty;
 mod episodes;
 mod excerpt;
 mod exchange;
 mod later;
+#[doc(hidden)]
+pub mod news;
 mod order;
 mod prompt;
 mod request;
@@ -18,9 +21,11 @@ mod revisions;
 mod routine;
 mod row_cache;
 mod select;
+mod sharing;
 mod statement;
 mod stretch;
 mod thread;
+mod weak;
 mod withdrawn;
 
 use parking_lot::RwLock;
@@ -98,7 +103,7 @@ pub fn recall_with_threads(source: Source<'_>, request: &Request) -> (Recall, Ve
 
     // Candidates and their scores.
     let mut found = candidates::search(&cx);
-    let weak = candidates::is_weak(&cx, &found);
+    let weak = weak::is_weak(&cx, &found.answer);
     let mut hits = std::mem::take(&mut found.answer.hits);
     let memories = hits.iter().take(NOTES_COMPARED).filter_map(|hit| match hit.item {
         Item::Memory(id) => Some(id),
@@ -118,6 +123,9 @@ pub fn recall_with_threads(source: Source<'_>, request: &Request) -> (Recall, Ve
     let outdated = order::in_time(&cx, &mut hits);
 
     // Select.
+    if !found.query.is_empty() {
+        sharing::apply(&cx, &mut hits, &outdated);
+    }
     if let Some(floor) = floor {
         prompt::keep_close(&cx, floor, &mut hits, &outdated);
     }
@@ -134,7 +142,7 @@ pub fn recall_with_threads(source: Source<'_>, request: &Request) -> (Recall, Ve
     }
 
     // Show what came of it. Threads know only the present.
-    let threads = match request.first_prompt {
+    let mut threads = match request.first_prompt {
         _ if request.thread_bytes == 0 || request.recorded_by().is_some() => Vec::new(),
         Some(is_first) => prompt::threads(&cx, is_first, &mut entries, &memories),
         None if weak && request.thread_of.is_none() => Vec::new(),
@@ -144,6 +152,9 @@ pub fn recall_with_threads(source: Source<'_>, request: &Request) -> (Recall, Ve
     // Excerpt.
     excerpt::cut(&cx, &mut entries, request.json_bytes_max);
     excerpt::cut(&cx, &mut closest, usize::MAX);
+    if !weak && !found.query.is_empty() && request.reply_bytes > 0 {
+        threads.extend(discussion::of_best(&cx, &entries));
+    }
 
     let recall = Recall {
         weak: weak && !entries.is_empty(),

@@ -82,6 +82,9 @@ pub struct Request {
     pub later_first: bool,
     /// The size of the threads that show what came of the best matches in episodes; 0 for none.
     pub thread_bytes: usize,
+    /// The size of a reply in lines, in which hits in a group's conversation come with the turns around them; 0 for none.
+    #[doc(hidden)]
+    pub reply_bytes: usize,
     /// The one thread that is wanted, by a turn in it.
     pub thread_of: Option<TurnId>,
     /// Names an item in a cursor.
@@ -120,6 +123,7 @@ impl Request {
             compact: false,
             later_first: false,
             thread_bytes: 0,
+            reply_bytes: 0,
             thread_of: None,
             shown_key: |_| 0,
         }

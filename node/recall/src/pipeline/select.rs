@@ -404,7 +404,7 @@ fn copy_key(memory: &Memory) -> Option<[String; 4]> {
     Some(key).filter(|_| memory.valid_to.is_none() && memory.open_conflict_count == 0)
 }
 
-fn memory_hit(cx: &Context<'_>, mut memory: Memory, matches: bool) -> Box<MemoryHit> {
+pub(super) fn memory_hit(cx: &Context<'_>, mut memory: Memory, matches: bool) -> Box<MemoryHit> {
     let conflicts: Vec<Link> = match cx.request.known_at {
         Some(by) => conflicts_known_by(cx.rows, &memory, by),
         None => conflicts_at(cx.rows, &memory, false),

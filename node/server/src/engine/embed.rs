@@ -1,6 +1,7 @@
 //! Embedding on the write path: in time, or later.
 
 pub(crate) mod calibration;
+mod divided;
 mod endpoint;
 mod offload;
 pub(crate) mod passages;
@@ -20,7 +21,7 @@ use waggle_domain::graph::memory::{Vector, VectorDraft};
 use waggle_proto::wire::{EmbedReply, EmbedRequest};
 use waggle_recall::cache::Home;
 use waggle_recall::encoder::folder::ModelFolder;
-use waggle_recall::encoder::{self, DIMENSIONS, Encoder, EncoderPool, KernelChoice, Priority};
+use waggle_recall::encoder::{self, DIMENSIONS, Divided, Encoder, EncoderPool, KernelChoice, Priority};
 
 use crate::engine::EngineOptions;
 use crate::engine::peers::Peers;
@@ -209,7 +210,9 @@ impl Embedder {
         let mut embedded = self
             .embed_in_time(
                 &flow_of(scope),
-                missing.map(|(text, _)| prefixed(&self.passage_prefix, text)).collect(),
+                missing
+                    .map(|(text, _)| prefixed(&self.passage_prefix, text).into())
+                    .collect(),
             )
             .await
             .into_iter();
@@ -240,9 +243,10 @@ impl Embedder {
         }
     }
 
-    async fn embed_in_time(&self, flow: &Flow, texts: Vec<String>) -> Vec<VectorDraft> {
-        let count = texts.len();
+    async fn embed_in_time(&self, flow: &Flow, texts: Vec<Divided>) -> Vec<VectorDraft> {
+        let count = texts.iter().map(Divided::rows).sum();
         if let Some(endpoint) = &self.endpoint {
+            let texts = Vec::from_iter(texts.iter().flat_map(Divided::apart));
             return match Box::pin(endpoint.embed_within(&texts, self.wait_max)).await {
                 Some(vectors) => vectors.into_iter().map(|vector| self.draft(vector)).collect(),
                 None => vec![VectorDraft::Pending; count],
@@ -258,7 +262,7 @@ impl Embedder {
     }
 
     /// An idle encoder takes the texts itself. A busy one prefers a peer, because a leader has other work too.
-    async fn encode_anywhere(&self, flow: &Flow, priority: Priority, texts: Vec<String>) -> Option<Encoded> {
+    async fn encode_anywhere(&self, flow: &Flow, priority: Priority, texts: Vec<Divided>) -> Option<Encoded> {
         let wait_max = match priority {
             Priority::Late => offload::BACKGROUND_WAIT_MAX,
             _ => self.wait_max.saturating_mul(2).min(offload::WRITE_WAIT_MAX),
@@ -269,11 +273,7 @@ impl Embedder {
             2 * self.in_flight.load(Ordering::Relaxed)
         };
         if let Some(assignment) = self.offload.get().and_then(|offload| offload.assign(&texts, below)) {
-            let request = EmbedRequest {
-                model: self.model.clone(),
-                texts: texts.clone(),
-                background: priority == Priority::Late,
-            };
+            let request = offload::request(&self.model, &texts, priority == Priority::Late);
             if let Some(vectors) = Box::pin(assignment.send(request, wait_max)).await {
                 return Some(vectors);
             }
@@ -282,14 +282,14 @@ impl Embedder {
     }
 
     /// `None` if the queue is full, or a write would wait too long.
-    async fn encode_here(&self, flow: &Flow, priority: Priority, texts: Vec<String>) -> Option<Encoded> {
+    async fn encode_here(&self, flow: &Flow, priority: Priority, texts: Vec<Divided>) -> Option<Encoded> {
         let pool = self.pool.as_ref()?;
-        let tokens: usize = texts.iter().map(|text| pool.estimated_tokens(text)).sum();
+        let tokens: usize = texts.iter().map(|text| pool.estimated_tokens_of(text)).sum();
         if priority == Priority::Write && pool.estimated_wait_for(flow, tokens) > self.wait_max {
             return None;
         }
-        let _counted = InFlight::add(&self.in_flight, texts.len());
-        let embeddings = pool.submit_for(flow, priority, texts).ok()?.wait().await.ok()?;
+        let _counted = InFlight::add(&self.in_flight, texts.iter().map(Divided::rows).sum());
+        let embeddings = pool.submit_divided(flow, priority, texts).ok()?.wait().await.ok()?;
         let tokens: usize = embeddings.iter().map(|embedding| embedding.tokens).sum();
         metrics::counter!("waggle_embedding_tokens_total").increment(tokens as u64);
         Some(embeddings.into_iter().map(|embedding| embedding.vector).collect())
@@ -309,7 +309,8 @@ impl Embedder {
             Priority::Write
         };
         Ok(offload::reply(
-            self.encode_here(&Flow::default(), priority, request.texts).await,
+            self.encode_here(&Flow::default(), priority, offload::texts_of(request))
+                .await,
         ))
     }
 
@@ -330,7 +331,7 @@ impl Embedder {
         let own = Flow::default();
         let parts = texts
             .chunks(BACKGROUND_PART)
-            .map(|part| self.encode_anywhere(&own, Priority::Late, part.to_vec()));
+            .map(|part| self.encode_anywhere(&own, Priority::Late, part.iter().cloned().map(Divided::from).collect()));
         let parts: Option<Vec<Encoded>> = futures::future::join_all(parts).await.into_iter().collect();
         Some(parts?.into_iter().flatten().map(|vector| self.vector(vector)).collect())
     }
@@ -348,7 +349,7 @@ impl Embedder {
             return Some(vector);
         }
         let vector = self.vector(
-            self.encode_here(&flow_of(scope), Priority::Query, vec![text])
+            self.encode_here(&flow_of(scope), Priority::Query, vec![text.into()])
                 .await?
                 .pop()?,
         )?;

@@ -9,6 +9,7 @@ use waggle_domain::base::id::{Item, Principal, TenantId};
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::state::command::{AttachVectors, Command, LateVector};
 use waggle_domain::state::tables::typed::TenantRows;
+use waggle_recall::encoder::Divided;
 
 use super::{Job, Round};
 use crate::engine::embed::passages;
@@ -165,37 +166,63 @@ async fn attach_batch(
     Ok(Attached::Some)
 }
 
-/// An item that waits, with a text for each row of its vector.
+/// An item that waits, with the texts that make the rows of its vector.
 struct Waiting {
     item: Item,
     text_version: u32,
     author: Principal,
-    texts: Vec<String>,
+    texts: Vec<Divided>,
 }
 
-/// A prompt was embedded a moment ago for its recall, and a long memory for finding similar ones.
+impl Waiting {
+    fn rows(&self) -> usize {
+        self.texts.iter().map(Divided::rows).sum()
+    }
+}
+
+/// A prompt was embedded a moment ago for its recall.
 async fn embed(engine: &Engine, tenant: &TenantId, waiting: Vec<Waiting>) -> Option<Vec<LateVector>> {
-    let mut rows = Vec::new();
+    let embedder = &engine.embedder;
+    let mut known = Vec::new();
     let mut missing = Vec::new();
+    let mut long = Vec::new();
     for one in &waiting {
         for text in &one.texts {
-            let cached = engine.embedder.cached((tenant, &one.author), text);
-            if cached.is_none() {
-                missing.push(text.clone());
+            if !text.passages.is_empty() {
+                long.push(text);
+                continue;
             }
-            rows.push(cached);
+            let cached = embedder.cached((tenant, &one.author), &text.text);
+            if cached.is_none() {
+                missing.push(text.text.clone());
+            }
+            known.push(cached);
         }
     }
-    let embedded = engine.embedder.late(missing).await?;
-    for (row, vector) in rows.iter_mut().filter(|row| row.is_none()).zip(embedded) {
+    let (embedded, of_long) = tokio::join!(embedder.late(missing), embedder.divided_late(&long));
+    for (row, vector) in known.iter_mut().filter(|row| row.is_none()).zip(embedded?) {
         *row = vector;
     }
-    let joined = waiting.into_iter().map(|one| LateVector {
-        item: one.item,
-        text_version: one.text_version,
-        vector: passages::join(rows.drain(..one.texts.len()).collect()),
-    });
-    Some(joined.collect())
+    let mut of_long = of_long?.into_iter();
+    let mut of_short = known.into_iter();
+    let mut joined = Vec::new();
+    for one in &waiting {
+        let mut rows = Vec::new();
+        for text in &one.texts {
+            let source = if text.passages.is_empty() {
+                &mut of_short
+            } else {
+                &mut of_long
+            };
+            rows.extend(source.take(text.rows()));
+        }
+        joined.push(LateVector {
+            item: one.item,
+            text_version: one.text_version,
+            vector: passages::join(rows),
+        });
+    }
+    Some(joined)
 }
 
 fn waiting_texts(engine: &Engine, rows: TenantRows<'_>, after: Option<Item>) -> Vec<Waiting> {
@@ -214,23 +241,26 @@ fn waiting_texts(engine: &Engine, rows: TenantRows<'_>, after: Option<Item>) -> 
             Item::Memory(id) => rows.memory(id).map(|memory| Waiting {
                 item,
                 text_version: memory.text_version,
-                texts: passages::texts(engine, &memory.label, &memory.content),
+                texts: vec![passages::of_memory(engine, &memory.label, &memory.content)],
                 author: memory.author,
             }),
             Item::Turn(id) => rows.turn(id).map(|turn| Waiting {
                 item,
                 text_version: 0,
-                texts: passages::turn_texts(engine, turn.role, &turn.text),
+                texts: passages::turn_texts(engine, turn.role, &turn.text)
+                    .into_iter()
+                    .map(Divided::from)
+                    .collect(),
                 author: turn.author,
             }),
         };
         let found = found.unwrap_or_else(|| Waiting {
             item,
             text_version: 0,
-            texts: vec![String::new()],
+            texts: vec![Divided::default()],
             author: Principal(String::new()),
         });
-        count += found.texts.len();
+        count += found.rows();
         waiting.push(found);
         if count >= LATE_BATCH {
             break;

@@ -12,6 +12,7 @@ use waggle_language::time_words::TimeOrder;
 use waggle_proto::wire::{self, AnswerExplain, FusionHit, HitExplain, Interpretation, QueryReply, ReadPoint};
 use waggle_recall::episode::activity_of;
 use waggle_recall::index::Hit;
+use waggle_recall::pipeline::news::News;
 use waggle_recall::pipeline::{Body, Entry, MemoryHit, Recall, Request, Thread, TurnHit, entries_within};
 use waggle_recall::turns::Ended;
 
@@ -87,6 +88,33 @@ pub(super) fn reply(
     reply.links = views::links_among(rows, &memories);
     reply.conflicts = conflicts.iter().map(wire::link).collect();
     Ok(reply)
+}
+
+pub(super) fn of_news(
+    engine: &Engine,
+    shard: ShardId,
+    rows: TenantRows<'_>,
+    request: &Request,
+    news: News,
+    mut warnings: Vec<String>,
+) -> Result<QueryReply, CallError> {
+    if news.is_cut {
+        warnings.push("period_cut: only the latest changes were read; name a project or a shorter period".to_owned());
+    }
+    let mut listed = reply(engine, shard, rows, request, news.recall, warnings)?;
+    listed.is_news = true;
+    listed.hint = format!(
+        "no search: these are the changes from {} on, with notes before conversations and the latest first",
+        news.since
+    );
+    for hit in &mut listed.nodes {
+        let id = hit
+            .memory
+            .as_ref()
+            .and_then(|memory| wire::memory_id("id", &memory.id).ok());
+        hit.imported = id.and_then(|id| news.imports.get(&id)).copied().unwrap_or(0);
+    }
+    Ok(listed)
 }
 
 pub(super) struct View<'a> {
@@ -208,6 +236,7 @@ impl View<'_> {
             explain: explain.filter(|_| self.request.explain),
             possibly_outdated: entry.possibly_outdated,
             passage_start: hit.passage_start.and_then(|start| u32::try_from(start).ok()),
+            imported: 0,
         }
     }
 

@@ -48,11 +48,13 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
         && message.tags.is_empty()
         && message.metadata.is_empty()
         && message.conditions.is_empty()
+        && message.since.is_none()
         && message.mode() != Mode::Replay
     {
         return Err(CallError::invalid("query", "may be blank only with node_types or tags"));
     }
     let metadata = message.metadata.clone();
+    let lists_news = message.lists_news;
     let (mut request, fetched) = fetch(&call, message).await?;
     call.read(move |engine, rows| {
         request.now = engine.now(rows);
@@ -77,6 +79,10 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
             ..fetched.source(engine, rows, &index)
         };
         let (recall, threads) = pipeline::recall_with_threads(source, &request);
+        if lists_news && let Some(news) = pipeline::news::instead_of(source, &request, &recall) {
+            let warnings = fetched.warnings(&request, &news.recall, &index);
+            return hits::of_news(engine, fetched.shard, rows, &request, news, warnings);
+        }
         let mut warnings = fetched.warnings(&request, &recall, &index);
         let was_skipped = reranker.is_some() && slot.is_none() && recall.entries.len() > 1;
         warnings.extend(was_skipped.then(|| RERANK_SKIPPED.to_owned()));
@@ -273,6 +279,10 @@ fn checked(message: &QueryRequest, now: Millis) -> Result<Request, CallError> {
     request.excerpt_bytes = message.excerpt_bytes.map(|bytes| bytes as usize);
     request.first_prompt = message.first_prompt;
     request.thread_bytes = (message.thread_bytes as usize).min(THREAD_BYTES_MAX);
+    request.reply_bytes = (message.reply_bytes as usize).min(THREAD_BYTES_MAX);
+    if let Some(since) = message.since {
+        request.intent.period = Some((Millis(since), Millis(i64::MAX)));
+    }
     request.thread_of = message.thread_of.as_slice().try_into().ok().map(TurnId::from_bytes);
     if message.json_bytes_max > 0 {
         request.json_bytes_max = message.json_bytes_max as usize;

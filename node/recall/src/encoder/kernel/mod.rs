@@ -19,7 +19,7 @@ use super::weights::{BLOCK_INPUTS, BLOCK_OUTPUTS, OUTPUTS_MULTIPLE};
 use arm::Neon;
 use portable::Portable;
 #[cfg(target_arch = "x86_64")]
-use x86::{Avx2, Avx512Vnni};
+use x86::{Avx2, Avx512Bw, Avx512Vnni};
 
 /// A set of instructions that the encoder has code for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -89,6 +89,9 @@ pub(super) enum Engine {
     Portable(Portable),
     #[cfg(target_arch = "x86_64")]
     Avx2(Avx2),
+    /// The same products at twice the width. It counts as [`Kernel::Avx2`], which is a released enum.
+    #[cfg(target_arch = "x86_64")]
+    Avx512Bw(Avx512Bw),
     #[cfg(target_arch = "x86_64")]
     Avx512Vnni(Avx512Vnni),
     #[cfg(target_arch = "aarch64")]
@@ -111,7 +114,10 @@ impl Engine {
         match kernel {
             Kernel::Portable => Some(Engine::Portable(Portable)),
             #[cfg(target_arch = "x86_64")]
-            Kernel::Avx2 => Avx2::detect().map(Engine::Avx2),
+            Kernel::Avx2 => match Avx512Bw::detect() {
+                Some(wide) => Some(Engine::Avx512Bw(wide)),
+                None => Avx2::detect().map(Engine::Avx2),
+            },
             #[cfg(target_arch = "x86_64")]
             Kernel::Avx512Vnni => Avx512Vnni::detect().map(Engine::Avx512Vnni),
             #[cfg(target_arch = "aarch64")]
@@ -124,7 +130,7 @@ impl Engine {
         match self {
             Engine::Portable(_) => Kernel::Portable,
             #[cfg(target_arch = "x86_64")]
-            Engine::Avx2(_) => Kernel::Avx2,
+            Engine::Avx2(_) | Engine::Avx512Bw(_) => Kernel::Avx2,
             #[cfg(target_arch = "x86_64")]
             Engine::Avx512Vnni(_) => Kernel::Avx512Vnni,
             #[cfg(target_arch = "aarch64")]
@@ -137,6 +143,8 @@ impl Engine {
             Engine::Portable(kernel) => kernel.forward(task),
             #[cfg(target_arch = "x86_64")]
             Engine::Avx2(kernel) => kernel.forward(task),
+            #[cfg(target_arch = "x86_64")]
+            Engine::Avx512Bw(kernel) => kernel.forward(task),
             #[cfg(target_arch = "x86_64")]
             Engine::Avx512Vnni(kernel) => kernel.forward(task),
             #[cfg(target_arch = "aarch64")]

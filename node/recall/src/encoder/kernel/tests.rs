@@ -76,7 +76,11 @@ fn expected(case: &Case, inputs: usize) -> Vec<i32> {
 }
 
 fn each_engine() -> impl Iterator<Item = Engine> {
-    Kernel::ALL.into_iter().filter_map(Engine::for_kernel)
+    let chosen = Kernel::ALL.into_iter().filter_map(Engine::for_kernel);
+    // A machine with AVX-512 never chooses the narrow one.
+    #[cfg(target_arch = "x86_64")]
+    let chosen = chosen.chain(Avx512Bw::detect().and(Avx2::detect()).map(Engine::Avx2));
+    chosen
 }
 
 #[test]
@@ -104,6 +108,8 @@ fn all_kernels_give_equal_whole_sums() {
                         Engine::Portable(kernel) => sums_by(kernel, input, matrix),
                         #[cfg(target_arch = "x86_64")]
                         Engine::Avx2(kernel) => sums_by(kernel, input, matrix),
+                        #[cfg(target_arch = "x86_64")]
+                        Engine::Avx512Bw(kernel) => sums_by(kernel, input, matrix),
                         #[cfg(target_arch = "x86_64")]
                         Engine::Avx512Vnni(kernel) => sums_by(kernel, input, matrix),
                         #[cfg(target_arch = "aarch64")]

@@ -1,11 +1,12 @@
-//! AVX2 and AVX-512 VNNI.
+//! AVX2, and AVX-512 with and without VNNI.
 //!
-//! Two things are unsafe here. Calling code compiled for an instruction set: the values [`Avx2`] and [`Avx512Vnni`]
+//! Two things are unsafe here. Calling code compiled for an instruction set: the values of the three kernels' types
 //! exist only after the machine was asked (`detect`). Turning arrays into registers: same size, any bits are valid.
 //! No pointer is dereferenced; lengths are checked by slicing before the loops.
 #![expect(unsafe_code, reason = "vector instructions; safe Rust has no int8 dot product")]
 
 mod avx2;
+mod avx512bw;
 
 use std::arch::x86_64::*;
 
@@ -19,6 +20,10 @@ const BLOCK_BYTES: usize = BLOCK_OUTPUTS * BLOCK_INPUTS;
 #[derive(Clone, Copy)]
 pub(in crate::encoder) struct Avx2(());
 
+/// Proof that this machine has AVX-512 with byte instructions.
+#[derive(Clone, Copy)]
+pub(in crate::encoder) struct Avx512Bw(());
+
 /// Proof that this machine has AVX-512 with byte and vector-neural instructions.
 #[derive(Clone, Copy)]
 pub(in crate::encoder) struct Avx512Vnni(());
@@ -29,16 +34,20 @@ impl Avx2 {
     }
 }
 
-impl Avx512Vnni {
-    pub(super) fn detect() -> Option<Avx512Vnni> {
+impl Avx512Bw {
+    pub(super) fn detect() -> Option<Avx512Bw> {
         (is_x86_feature_detected!("avx512f")
             && is_x86_feature_detected!("avx512bw")
             && is_x86_feature_detected!("avx512dq")
             && is_x86_feature_detected!("avx512vl")
-            && is_x86_feature_detected!("avx512vnni")
-            && is_x86_feature_detected!("avx2")
-            && is_x86_feature_detected!("fma"))
-        .then_some(Avx512Vnni(()))
+            && Avx2::detect().is_some())
+        .then_some(Avx512Bw(()))
+    }
+}
+
+impl Avx512Vnni {
+    pub(super) fn detect() -> Option<Avx512Vnni> {
+        (Avx512Bw::detect().is_some() && is_x86_feature_detected!("avx512vnni")).then_some(Avx512Vnni(()))
     }
 }
 
@@ -66,6 +75,33 @@ impl Kernels for Avx2 {
     fn forward(self, task: Forward<'_>) {
         // SAFETY: `self` proves AVX2 and FMA.
         unsafe { forward_avx2(self, task) }
+    }
+}
+
+impl Kernels for Avx512Bw {
+    /// The bits of an i8.
+    type Activation = u8;
+    const FUSED: bool = true;
+
+    #[inline(always)]
+    fn activation(value: i32) -> u8 {
+        value as u8
+    }
+
+    #[inline(always)]
+    fn buffer(quantised: &mut Quantised) -> &mut Vec<u8> {
+        &mut quantised.offset
+    }
+
+    fn sums(self, input: &[u8], matrix: MatrixView<'_>, sums: &mut Vec<i32>) {
+        matrix.check(input.len(), sums);
+        // SAFETY: `self` proves the features.
+        unsafe { avx512bw::sums(input, matrix, sums) }
+    }
+
+    fn forward(self, task: Forward<'_>) {
+        // SAFETY: `self` proves the features.
+        unsafe { forward_avx512(self, task) }
     }
 }
 
@@ -102,7 +138,7 @@ fn forward_avx2(kernel: Avx2, task: Forward<'_>) {
 }
 
 #[target_feature(enable = "avx512f,avx512bw,avx512dq,avx512vl,avx2,fma")]
-fn forward_avx512(kernel: Avx512Vnni, task: Forward<'_>) {
+fn forward_avx512(kernel: impl Kernels, task: Forward<'_>) {
     task.run(kernel);
 }
 

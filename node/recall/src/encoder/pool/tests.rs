@@ -43,7 +43,7 @@ fn order(texts: &[(&str, &str, Priority)]) -> Vec<usize> {
             Text {
                 batch,
                 index,
-                text: String::new(),
+                text: String::new().into(),
                 priority,
                 tokens: 1,
             },

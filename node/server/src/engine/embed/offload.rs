@@ -8,8 +8,10 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use waggle_domain::cluster::meta::{NodeId, NodeState};
 use waggle_proto::wire::embed_reply::Embedding;
+use waggle_proto::wire::embed_request::Passages;
 use waggle_proto::wire::{EmbedReply, EmbedRequest};
-use waggle_recall::encoder::Vector;
+use waggle_recall::encoder::passages::PASSAGES_MAX;
+use waggle_recall::encoder::{Divided, Vector};
 
 use crate::engine::peers::Peers;
 use crate::engine::placement_cache::PlacementCache;
@@ -58,8 +60,9 @@ impl Offload {
     }
 
     /// The peer with the fewest texts in flight, if it has fewer than `below`.
-    pub(super) fn assign(&self, texts: &[String], below: usize) -> Option<Assignment<'_>> {
-        if texts.len() > TEXTS_MAX || texts.iter().map(String::len).sum::<usize>() > BYTES_MAX {
+    pub(super) fn assign(&self, texts: &[Divided], below: usize) -> Option<Assignment<'_>> {
+        let rows: usize = texts.iter().map(Divided::rows).sum();
+        if rows > TEXTS_MAX || texts.iter().map(|one| one.text.len()).sum::<usize>() > BYTES_MAX {
             return None;
         }
         let (placement, now, mut loads) = (self.placement.load(), Instant::now(), self.loads.lock());
@@ -73,11 +76,11 @@ impl Offload {
             is_free.then_some((load.texts, node.id))
         });
         let (_, node) = available.min()?;
-        loads.entry(node).or_default().texts += texts.len();
+        loads.entry(node).or_default().texts += rows;
         Some(Assignment {
             offload: self,
             node,
-            texts: texts.len(),
+            texts: rows,
         })
     }
 }
@@ -103,6 +106,7 @@ impl Assignment<'_> {
         } else {
             DOUBLINGS_MAX.min(load.failures + 1)
         };
+        // A node of the previous release knows no passages, and returns too few.
         let embeddings = embeddings.filter(|embeddings| embeddings.len() == self.texts);
         let outcome = match (&embeddings, load.failures) {
             (Some(_), _) => "ok",
@@ -122,6 +126,31 @@ impl Drop for Assignment<'_> {
     fn drop(&mut self) {
         self.offload.loads.lock().entry(self.node).or_default().texts -= self.texts;
     }
+}
+
+pub(super) fn request(model: &str, texts: &[Divided], background: bool) -> EmbedRequest {
+    let bounds_of = |one: &Divided| {
+        let starts = one.passages.iter().map(|range| range.start);
+        let bounds = starts.chain(one.passages.last().map(|last| last.end));
+        Passages {
+            bounds: bounds.map(|at| u32::try_from(at).unwrap_or(u32::MAX)).collect(),
+        }
+    };
+    EmbedRequest {
+        model: model.to_owned(),
+        texts: texts.iter().map(|one| one.text.clone()).collect(),
+        passages: texts.iter().map(bounds_of).collect(),
+        background,
+    }
+}
+
+pub(super) fn texts_of(request: EmbedRequest) -> Vec<Divided> {
+    let mut texts = Vec::from_iter(request.texts.into_iter().map(Divided::from));
+    for (text, passages) in texts.iter_mut().zip(request.passages) {
+        let pairs = passages.bounds.windows(2).take(PASSAGES_MAX);
+        text.passages = pairs.map(|pair| pair[0] as usize..pair[1] as usize).collect();
+    }
+    texts
 }
 
 fn from_wire(embedding: Embedding) -> Option<Vector> {

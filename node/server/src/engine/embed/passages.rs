@@ -5,6 +5,7 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::kind::Role;
 use waggle_domain::graph::memory::{Vector, VectorDraft};
 use waggle_domain::graph::transcript::Turn;
+use waggle_recall::encoder::Divided;
 use waggle_recall::encoder::passages::{passages, sentences};
 
 use crate::call::Call;
@@ -29,16 +30,16 @@ pub(crate) fn lacks_sentences(turn: &Turn, vector: &Vector) -> bool {
     turn.role == Role::User && vector.components.len() == Vector::DIMENSIONS && !sentences(&turn.text).is_empty()
 }
 
-/// The texts to embed, in the order of the rows.
-pub(crate) fn texts(engine: &Engine, label: &str, content: &str) -> Vec<String> {
-    let mut texts = vec![meaning_of(label, content)];
+/// What is embedded of a memory.
+pub(crate) fn of_memory(engine: &Engine, label: &str, content: &str) -> Divided {
+    let mut own = Divided::from(content.to_owned());
     if engine.require_format(MIN_FORMAT).is_ok() {
-        texts.extend(passages(content).into_iter().map(|range| content[range].to_owned()));
+        own.passages = passages(content);
     }
-    texts
+    own.after(meaning_of(label, content).strip_suffix(content).unwrap_or_default())
 }
 
-/// The same for a turn.
+/// The texts to embed of a turn, in the order of the rows. Each sentence takes a pass, because a preference is often one of many.
 pub(crate) fn turn_texts(engine: &Engine, role: Role, text: &str) -> Vec<String> {
     let mut texts = vec![waggle_domain::graph::episode::without_recalled(text).to_owned()];
     if role == Role::User && engine.require_format(MIN_FORMAT).is_ok() {
@@ -50,17 +51,16 @@ pub(crate) fn turn_texts(engine: &Engine, role: Role, text: &str) -> Vec<String>
 /// The vector to store with a memory, and the one to find similar memories with. They differ when there is time for the
 /// whole text but not for its passages.
 pub(crate) async fn for_write(call: &Call, label: &str, content: &str) -> (VectorDraft, VectorDraft) {
-    let texts = texts(&call.engine, label, content);
-    let whole = (texts.len() > 1).then(|| texts[..1].to_vec());
-    let stored = embed_rows(call, texts).await;
-    match (&stored, whole) {
-        (VectorDraft::Pending, Some(whole)) => (stored, embed_rows(call, whole).await),
-        _ => (stored.clone(), stored),
+    let text = of_memory(&call.engine, label, content);
+    let stored = embed_rows(call, &text).await;
+    if stored == VectorDraft::Pending && !text.passages.is_empty() {
+        return (stored, embed_rows(call, &text.text.into()).await);
     }
+    (stored.clone(), stored)
 }
 
-async fn embed_rows(call: &Call, texts: Vec<String>) -> VectorDraft {
-    join_drafts(call.engine.embedder.for_write(call.cache_scope(), texts).await)
+async fn embed_rows(call: &Call, text: &Divided) -> VectorDraft {
+    join_drafts(call.engine.embedder.divided_for_write(call.cache_scope(), text).await)
 }
 
 /// As [`join`]; pending if any row is.
@@ -76,7 +76,7 @@ pub(crate) fn join_drafts(drafts: impl IntoIterator<Item = VectorDraft>) -> Vect
     join(rows).map_or(VectorDraft::None, VectorDraft::Ready)
 }
 
-/// Joins the vectors of [`texts`] under one scale. The first one stands in for a passage that the model cannot read.
+/// Joins the rows of an item under one scale. The first one stands in for a passage that the model cannot read.
 pub(crate) fn join(rows: Vec<Option<Vector>>) -> Option<Vector> {
     let first = rows.iter().flatten().next()?;
     let scale_of = |row: &Vector| f32::from_bits(row.scale_bits);

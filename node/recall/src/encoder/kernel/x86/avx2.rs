@@ -16,7 +16,7 @@ const HALF_BLOCK: usize = BLOCK_OUTPUTS / 2;
 const SUM_MAX: i16 = 128;
 
 /// The activations of one step, each the bits of an i8.
-type Quad = [u8; BLOCK_INPUTS];
+pub(super) type Quad = [u8; BLOCK_INPUTS];
 /// The weights of one step, for twice eight outputs.
 type Block = [[u8; HALF_BLOCK * BLOCK_INPUTS]; 2];
 
@@ -31,18 +31,18 @@ struct Panel<'a> {
 }
 
 /// The activations, split by size.
-struct Split {
+pub(super) struct Split {
     /// Row after row, with zeros in place of the large ones.
-    small: Vec<[Quad; 2]>,
+    pub(super) small: Vec<[Quad; 2]>,
     /// Each with its step.
-    large: Vec<(usize, Quad)>,
-    rows: Vec<Row>,
+    pub(super) large: Vec<(usize, Quad)>,
+    pub(super) rows: Vec<Row>,
 }
 
-struct Row {
-    large: Range<usize>,
+pub(super) struct Row {
+    pub(super) large: Range<usize>,
     /// What the offset of the weights adds to every sum.
-    excess: i32,
+    pub(super) excess: i32,
 }
 
 #[target_feature(enable = "avx2")]
@@ -78,7 +78,7 @@ pub(super) fn sums(input: &[u8], matrix: MatrixView<'_>, sums: &mut [i32]) {
 }
 
 #[target_feature(enable = "avx2")]
-fn split(input: &[u8], inputs: usize) -> Split {
+pub(super) fn split(input: &[u8], inputs: usize) -> Split {
     let (mut small, mut large, mut rows) = (input.as_chunks().0.as_chunks().0.to_vec(), Vec::new(), Vec::new());
     for row in small.chunks_exact_mut(inputs / (2 * BLOCK_INPUTS)) {
         let first = large.len();

@@ -1,0 +1,91 @@
+//! "What is new?" at `/mcp/agent`, and what a reply says about its caller and its project.
+
+use anyhow::Result;
+use serde_json::json;
+use waggle_tests::company::{ALL, Caller, note};
+use waggle_tests::server::Dev;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_period_lists_what_its_reader_may_see_with_an_import_as_one_line() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let dev = Dev::start(folder.path())?;
+    let operator = Caller::operator(&dev)?;
+    let ben = operator.issue("Ben", json!({"scopes": ALL})).await?;
+    let cara = operator.issue("Cara", json!({})).await?;
+    ben.set_members(json!({"name": "hr", "members": ["Ben"]})).await?;
+    let mut changed = note("sales", "The pilot starts on 1 February");
+    changed["supersedes"] = json!([ben.store("sales", "The pilot starts on 18 January").await?]);
+    ben.tool("store_node", changed).await?;
+    let forgotten = ben.store("sales", "The zebracorn deal is off").await?;
+    ben.tool("delete_node", json!({"node_id": forgotten})).await?;
+    ben.store("hr", "A zebracorn gets a raise").await?;
+    ben.store(".personal", "My zebracorn is ill").await?;
+    for (project, word) in [("handbook", "setting"), ("hr", "zebracorn")] {
+        let files =
+            Vec::from_iter((0..30).map(|page| json!({"path": format!("{word}{page}.md"), "text": "It is on."})));
+        let import = json!({"project": project, "source": "wiki", "files": files});
+        ben.call("POST /api/sources/import", import).await?;
+    }
+
+    for question in [
+        json!({"query": "What is new this week?"}),
+        json!({"query": "What did the submarines achieve today?"}),
+        json!({"since": "2 days ago"}),
+    ] {
+        let news = cara.agent("query_graph", question).await?;
+        let lines = Vec::from_iter(news.lines().filter(|line| line.starts_with('#')));
+        let expected = ["imported or changed: 30, such as setting", "1 February", "18 January"];
+        assert_eq!(lines.len(), expected.len(), "{news}");
+        for (line, words) in lines.iter().zip(expected) {
+            assert!(line.contains(words) && line.contains("by Ben"), "{news}");
+            assert_eq!(line.contains("outdated"), words == "18 January", "{news}");
+        }
+    }
+    let of_project = json!({"since": "2 days ago", "project": "sales"});
+    assert!(!cara.agent("query_graph", of_project).await?.contains("imported"));
+
+    // A question that has an answer keeps it.
+    let answered = json!({"query": "When does the pilot start?", "since": "2 days ago"});
+    let found = cara.agent("query_graph", answered).await?;
+    assert!(found.contains("1 February") && !found.contains("imported"), "{found}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_briefing_names_its_caller_and_a_default_project_points_to_the_others() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let dev = Dev::start(folder.path())?;
+    let operator = Caller::operator(&dev)?;
+    let ben = operator.issue("Ben", json!({})).await?;
+    assert!(
+        ben.agent("prime_context", json!({}))
+            .await?
+            .contains("You act for \"Ben\"")
+    );
+    let shop = operator.issue("shop", json!({"service": true})).await?;
+    let customer = shop.with_header("waggle-user", "shop/users/ida");
+    assert!(
+        !customer
+            .agent("prime_context", json!({}))
+            .await?
+            .contains("You act for")
+    );
+
+    ben.store("support", "Exports stop at 50,000 rows").await?;
+    ben.store("sales", "Globex renews every September").await?;
+    for (arguments, has_advice, has_answer) in [
+        (json!({"query": "When does Globex renew?"}), true, false),
+        (
+            json!({"query": "When does Globex renew?", "project": ".all"}),
+            false,
+            true,
+        ),
+        (json!({"query": "Where do exports stop?"}), false, false),
+    ] {
+        let call = json!({"name": "query_graph", "arguments": arguments});
+        let reply = ben.rpc("/mcp/agent?project=support", "tools/call", call).await?;
+        assert_eq!(reply.contains("other projects"), has_advice, "{reply}");
+        assert_eq!(reply.contains("September"), has_answer, "{reply}");
+    }
+    Ok(())
+}
