@@ -1,5 +1,7 @@
 //! Runs the `sh` blocks of the guides that start from nothing.
 
+mod first_day;
+
 use anyhow::{Result, ensure};
 use waggle_tests::workspace;
 
