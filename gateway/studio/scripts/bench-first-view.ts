@@ -34,10 +34,10 @@ try {
         for (let offset = 0; offset < size; offset += BATCH)
             await api.call("POST", "/api/graph/import", backup(offset));
         const page = await browser.newPage();
-        await page.goto(`${dev.url}/studio/`);
+        await page.goto(`${dev.url}/studio/#page=memories`);
         await page.getByLabel("API key").fill(api.key);
         await page.keyboard.press("Enter");
-        await page.getByText(`${size.toLocaleString("en")} memories`).waitFor();
+        await page.getByRole("table", { name: "Notes" }).waitFor();
         tenants.push({ size, page, times: [] as number[] });
     }
     // The tenants alternate, so that background work such as embedding slows both alike.

@@ -101,7 +101,7 @@ async function measure(page: Page, view: string, id: string, shown: Locator, fil
         let start = performance.now();
         await page.goto(url, { waitUntil: "commit" });
         if (filter) {
-            await page.locator("tbody tr, .result").first().waitFor();
+            await page.locator("tbody tr, .lines .title").first().waitFor();
             start = performance.now();
             await filter();
         }
@@ -146,23 +146,11 @@ async function visit(page: Page): Promise<void> {
 
     const byAuthor = choose("Author", AUTHOR);
     const written = (length: number) => Array<RegExp>(length).fill(new RegExp(AUTHOR));
-    await measure(
-        page,
-        "memories-by-author",
-        "memories",
-        rows("Memories").first().filter({ hasText: AUTHOR }),
-        byAuthor,
-    );
-    await expect(rows("Memories")).toHaveText(written(Math.min(100, firstMemoryOf(1))));
-    await measure(page, "conversations", "conversations", text(`${CONVERSATIONS_EACH * NAMES.length} conversations`));
-    await measure(
-        page,
-        "conversations-by-author",
-        "conversations",
-        text(`${CONVERSATIONS_EACH} conversations`),
-        byAuthor,
-    );
-    await expect(page.locator(".result")).toHaveText(written(CONVERSATIONS_EACH));
+    await measure(page, "memories-by-author", "memories", rows("Notes").first().filter({ hasText: AUTHOR }), byAuthor);
+    await expect(rows("Notes")).toHaveText(written(Math.min(100, firstMemoryOf(1))));
+    await measure(page, "conversations", "conversations", text(`${CONVERSATIONS_EACH * NAMES.length} chats`));
+    await measure(page, "conversations-by-author", "conversations", text(`${CONVERSATIONS_EACH} chats`), byAuthor);
+    await expect(page.locator(".lines > li:has(.title)")).toHaveText(written(CONVERSATIONS_EACH));
 }
 
 const browser = await chromium.launch(config.use?.launchOptions);
@@ -174,7 +162,7 @@ try {
     await page.goto(`${dev.url}/studio/`);
     await page.getByLabel("API key").fill(key);
     await page.keyboard.press("Enter");
-    await page.getByText(`${memories.toLocaleString("en")} memories`, { exact: true }).waitFor();
+    await page.getByRole("navigation").waitFor();
     await visit(page);
 } finally {
     await browser.close();

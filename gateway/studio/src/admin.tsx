@@ -35,7 +35,7 @@ function Admin({ tenants, signOut }: { tenants: string[]; signOut: () => void })
                 { id: "cluster", title: "Cluster" },
             ]}
             page={page}
-            controls={<span class="badge">Admin</span>}
+            account={<span class="badge">Admin</span>}
             signOut={signOut}
         >
             {page === "" && <KeysPage tenants={tenants} />}

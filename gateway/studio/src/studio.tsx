@@ -1,56 +1,64 @@
 // The entry point on the public listener.
 import { render } from "preact";
-import { useCallback, useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { useCallback, useEffect, useMemo, useState } from "preact/hooks";
 import { request, tool } from "./api/client.ts";
 import type { Schemas } from "./api/types.ts";
-import { Grants } from "./auth/Grants.tsx";
 import { SignIn } from "./auth/SignIn.tsx";
-import { Memories } from "./browse/Memories.tsx";
-import { AgentContext } from "./context/AgentContext.tsx";
+import { SignIns } from "./auth/SignIns.tsx";
 import { EVERYWHERE } from "./context/load.ts";
-import { Conversations } from "./conversations/Conversations.tsx";
+import { Activity } from "./conversations/Activity.tsx";
 import { Explore } from "./explore/Explore.tsx";
+import { Home } from "./home/Home.tsx";
 import { loadApprovals } from "./inbox/Approvals.tsx";
 import { Inbox } from "./inbox/Inbox.tsx";
 import { Overview } from "./overview/Overview.tsx";
 import { ClaimKey } from "./people/ClaimKey.tsx";
 import { loadNames, loadPeople } from "./people/load.ts";
 import { People } from "./people/People.tsx";
-import { isRepository, loadProjects } from "./project/names.ts";
-import { Project } from "./project/Project.tsx";
+import { distinct, keyOf, loadOwnProjects, loadProjects } from "./project/names.ts";
+import { Project, PROJECT_PAGES } from "./project/Project.tsx";
+import { ProjectLinks } from "./project/ProjectLinks.tsx";
 import { ProjectPicker } from "./project/ProjectPicker.tsx";
 import { Search } from "./search/Search.tsx";
 import { loadTeam } from "./team/api.ts";
+import { loadManaged } from "./team/projects.ts";
 import { FIRST_ADMINISTRATOR, Restored, Setup } from "./team/Setup.tsx";
 import { Transfer } from "./transfer/Transfer.tsx";
 import { Trash } from "./trash/Trash.tsx";
 import { useLoad } from "./ui/async.ts";
 import { ignoreDoubleClicks } from "./ui/double-click.ts";
-import { navigate, pageOf, useRoute } from "./ui/route.ts";
+import { navigate, pageOf, useRoute, type Route } from "./ui/route.ts";
 import { Shell } from "./ui/Shell.tsx";
 import { useShortcut } from "./ui/shortcut.ts";
-import { Await } from "./ui/states.tsx";
 import { initTheme } from "./ui/theme.ts";
 import { Toast, type Notice } from "./ui/Toast.tsx";
 import { WorkspaceContext } from "./workspace.ts";
 
 const PAGES = [
-    { id: "project", title: "Project" },
-    { id: "activity", title: "Activity" },
+    { id: "home", title: "Home" },
     { id: "search", title: "Search" },
+    { id: "activity", title: "Activity" },
+    { id: "inbox", title: "Inbox" },
+];
+const ADMINISTRATORS_PAGES = [
+    { id: "people", title: "People" },
+    { id: "overview", title: "Overview" },
 ];
 const MORE_PAGES = [
-    { id: "memories", title: "Memories" },
-    { id: "conversations", title: "Conversations" },
-    { id: "context", title: "What agents see" },
     { id: "graph", title: "Graph" },
-    { id: "inbox", title: "Inbox" },
     { id: "transfer", title: "Import and export" },
     { id: "trash", title: "Trash" },
     { id: "sign-ins", title: "Sign-ins" },
 ];
-const PEOPLE = { id: "people", title: "People" };
-const OVERVIEW = { id: "overview", title: "Overview" };
+/** These can be narrowed to one project. */
+const SCOPED_PAGES = ["search", "activity", "inbox", "graph", "transfer", "trash"];
+
+/** Home is about all projects. So is a read of `EVERYWHERE`, which only a project's view narrows. */
+function projectOf(route: Route): string {
+    const page = pageOf(route);
+    const coversAll = page === "home" || (route.project === EVERYWHERE && SCOPED_PAGES.includes(page));
+    return coversAll ? "" : (route.project ?? "");
+}
 
 async function identify() {
     const identity = await tool("memory_capabilities", {});
@@ -63,10 +71,11 @@ async function identify() {
 }
 
 const loadMe = () => request<Schemas["Me"]>("GET", "api/me");
+const loadStats = () => tool("get_stats", {});
 
 function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof identify>>; signOut: () => void }) {
     const route = useRoute();
-    const project = route.project ?? "";
+    const project = projectOf(route);
     const authorFilter = route.person ?? "";
     const canWrite = identity.scopes.includes("graph:write");
     const [revision, setRevision] = useState(0);
@@ -78,8 +87,7 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
     const team = useLoad(
         useCallback(async () => (canManage && names ? loadTeam() : undefined), [canManage, names]),
     ).data;
-    const pages = isAdministrator ? [...PAGES, PEOPLE] : PAGES;
-    const more = isAdministrator ? [...MORE_PAGES, OVERVIEW] : MORE_PAGES;
+    const pages = isAdministrator ? [...PAGES, ...ADMINISTRATORS_PAGES] : PAGES;
     const isFirst = me?.person?.name === FIRST_ADMINISTRATOR && team?.administrators.length === 1;
     const people = useLoad(
         useCallback(async () => (isFirst ? (await loadPeople()).people : undefined), [isFirst]),
@@ -92,10 +100,18 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
     useEffect(() => {
         if (start && !route.page) navigate({ page: start });
     }, [start, route.page]);
-    const page =
-        [...pages, ...more, { id: "setup" }, { id: "restored" }].find(({ id }) => id === pageOf(route))?.id ??
-        "project";
-    useShortcut("/", !["search", "graph", "memories"].includes(page) && (() => navigate({ page: "search" })));
+    const known = [...[...pages, ...MORE_PAGES].map(({ id }) => id), ...PROJECT_PAGES, "setup", "restored"];
+    const page = known.find((id) => id === pageOf(route)) ?? "home";
+    const isProject = PROJECT_PAGES.includes(page);
+    const hasSearchBox = isProject || ["home", "search", "graph"].includes(page);
+    useShortcut("/", !hasSearchBox && (() => navigate({ page: "search" })));
+    // Others add projects and change their members at any time, so these are loaded again on each page.
+    const projects = useLoad(loadOwnProjects, `${revision} ${page} ${project}`).data;
+    const managed =
+        useLoad(
+            useCallback(async () => (team ? loadManaged() : []), [team]),
+            revision,
+        ).data ?? [];
     const workspace = useMemo(() => {
         const changed = (message: string, undo?: Notice["undo"]) => {
             setToast({ message, undo });
@@ -107,59 +123,66 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
             canWrite,
             canApprove,
             team,
+            own: me?.person,
+            projects: projects ?? [],
             project,
             authorFilter,
             names: names ?? [],
             revision,
             changed,
         };
-    }, [identity, canWrite, team, project, authorFilter, names, revision]);
+    }, [identity, canWrite, team, me, projects, project, authorFilter, names, revision]);
 
-    const stats = useLoad(
-        useCallback(() => tool("get_stats", { project }), [project]),
-        revision,
-    );
-    // Agents add approvals at any time, so they are loaded again on each page.
+    // Agents add conflicts and approvals at any time, so they are loaded again on each page.
+    const stats = useLoad(loadStats, `${revision} ${page}`);
     const approvals = useLoad(loadApprovals, `${revision} ${page}`);
-    const waiting = (stats.data?.open_conflicts ?? 0) + (approvals.data?.pending.length ?? 0);
-    const recent = useLoad(loadProjects, revision);
-    const listed = me?.repositories?.filter((name) => !name.includes("*")) ?? [];
-    const projects = [...(recent.data ?? []), ...listed, me?.personal_project ?? "", EVERYWHERE];
-    // The page is always that of one project: without a choice, the repository that was used last when Studio opened.
-    const first = useRef("");
-    first.current ||= recent.data?.find(isRepository) ?? "";
-    const opened = project || first.current;
+    const waiting = { conflicts: stats.data?.open_conflicts ?? 0, approvals: approvals.data?.pending.length ?? 0 };
+    const recent = useLoad(loadProjects, revision).data ?? [];
+    const isUnread = ({ name }: { name: string }) =>
+        !name.includes("*") && !projects?.some((own) => keyOf(own.name) === keyOf(name));
+    const listed = [
+        ...(projects ?? []),
+        ...managed.filter((entry) => entry.access === "restricted" && isUnread(entry)),
+    ];
+    const all = distinct([...recent, ...listed.map(({ name }) => name), me?.personal_project ?? ""]);
 
     return (
         <WorkspaceContext.Provider value={workspace}>
             <Shell
-                pages={pages}
-                more={more.map((entry) => (entry.id === "inbox" ? { ...entry, count: waiting } : entry))}
+                pages={pages.map((entry) =>
+                    entry.id === "inbox" ? { ...entry, count: waiting.conflicts + waiting.approvals } : entry,
+                )}
+                more={MORE_PAGES}
                 page={page}
+                projects={
+                    <ProjectLinks
+                        listed={listed}
+                        all={[...all, EVERYWHERE]}
+                        personal={me?.personal_project}
+                        opened={isProject ? project : undefined}
+                    />
+                }
                 warnings={me?.warnings}
                 signOut={signOut}
-                controls={
+                account={
                     <>
-                        {!canWrite && <span class="badge">Read-only</span>}
-                        {canWrite && me?.kind === "unclaimed" && <ClaimKey />}
-                        <span class="muted tenant" title={`Signed in as ${me?.person?.name ?? identity.author}`}>
+                        <span class="muted" title={identity.author}>
+                            {me?.person && `${me.person.name} · `}
                             {identity.tenant_id}
                         </span>
-                        <ProjectPicker chosen={page === "project" ? opened : project} projects={projects} />
+                        {!canWrite && <span class="badge">Read-only</span>}
+                        {canWrite && me?.kind === "unclaimed" && <ClaimKey />}
                     </>
                 }
+                controls={SCOPED_PAGES.includes(page) && <ProjectPicker chosen={project} projects={all} />}
             >
-                {page === "project" && <Await value={recent}>{() => <Project key={opened} project={opened} />}</Await>}
-                {page === "activity" && <Conversations key={project} route={route} title="Activity" />}
+                {page === "home" && <Home {...waiting} />}
+                {isProject && <Project key={project} route={route} managed={projects ? managed : []} />}
+                {page === "activity" && <Activity key={project} route={route} />}
                 {page === "search" && <Search query={route.q ?? ""} />}
                 {page === "setup" && me?.person && <Setup own={me.person} />}
                 {page === "restored" && me?.person && <Restored own={me.person} />}
                 {page === "graph" && <Explore route={route} />}
-                {page === "memories" && (
-                    <Memories key={project} selected={route.memory} total={stats.data?.total_nodes} />
-                )}
-                {page === "conversations" && <Conversations key={project} route={route} title="Conversations" />}
-                {page === "context" && <AgentContext key={project} />}
                 {page === "inbox" && <Inbox key={project} approvals={approvals} />}
                 {page === "transfer" && <Transfer />}
                 {page === "trash" && (
@@ -169,9 +192,9 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
                         personalProject={me?.personal_project}
                     />
                 )}
-                {page === "sign-ins" && <Grants signOut={signOut} />}
+                {page === "sign-ins" && <SignIns signOut={signOut} />}
                 {page === "overview" && <Overview />}
-                {page === "people" && <People ownId={me?.person?.id} canManage={canManage} />}
+                {page === "people" && <People ownId={me?.person?.id} canManage={canManage} managed={managed} />}
             </Shell>
             <Toast notice={toast} />
         </WorkspaceContext.Provider>

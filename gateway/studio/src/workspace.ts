@@ -1,6 +1,6 @@
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
-import type { PersonName, Team } from "./api/types.ts";
+import type { OwnProject, PersonName, Team } from "./api/types.ts";
 
 export interface Workspace {
     author: string;
@@ -8,6 +8,10 @@ export interface Workspace {
     canApprove: boolean;
     /** The tenant's settings, if the reader can administer it from here. */
     team?: Team;
+    /** The reader's own person, if the credential has one. */
+    own?: PersonName | null;
+    /** The shared projects that the reader can read. */
+    projects: OwnProject[];
     /** Empty for all projects. */
     project: string;
     /** The ID of the person whose memories and conversations are listed. Empty for everybody. */

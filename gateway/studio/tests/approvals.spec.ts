@@ -18,9 +18,9 @@ test("a held write waits in the inbox until another administrator decides", asyn
     await holdWrites(dev, tenant);
     await expectHeld(api.store(`Refunds need no review ${markup}`, { project }));
     await signIn(page, api, `#page=memories&project=${project}`);
-    await button(page, "New memory").click();
-    await page.getByLabel("Content").fill("Invoices are monthly");
-    await button(page, "Create").click();
+    await button(page, "Add a note").click();
+    await page.getByLabel("Text").fill("Invoices are monthly");
+    await button(page, "Add").click();
     await expect(page.getByText("Held for approval.")).toBeVisible();
     await expect(page.getByRole("dialog")).toBeHidden();
     await openPage(page, "Inbox 2");

@@ -10,11 +10,12 @@ import {
     inspector,
     openPage,
     results,
+    show,
     signIn,
     test,
 } from "./fixtures.ts";
 
-const rows = (page: Page) => page.getByRole("table", { name: "Memories" }).locator("tbody tr");
+const rows = (page: Page) => page.getByRole("table", { name: "Notes" }).locator("tbody tr");
 const observe = (api: Api, session_id: string, user_message: string, assistant_response = "Understood.") =>
     api.tool("observe_conversation", { project: "p", session_id, user_message, assistant_response });
 
@@ -53,7 +54,7 @@ test("10,000 memories and 200 conversations are paged, filtered, changed and del
     await expect(rows(page).first()).toContainText("Shelf 9999");
     await expectAccessible(page);
     for (let number = 1; number < 100; number++) {
-        await page.getByText(`Page ${String(number)}: 100 memories`).waitFor();
+        await page.getByText(`Page ${String(number)}: 100 notes`).waitFor();
         await page.locator("button", { hasText: "Next" }).dispatchEvent("click");
     }
     await expect(rows(page).last()).toContainText("Shelf 0");
@@ -64,7 +65,7 @@ test("10,000 memories and 200 conversations are paged, filtered, changed and del
     await page.getByLabel("Select <b>Short").check();
     await button(page, "Retire selected").click();
     await button(page, "Retire them").click();
-    await expect(status).toHaveText("Page 1: 0 memories");
+    await expect(status).toHaveText("Page 1: 0 notes");
     await page.getByLabel("Include closed").check();
     await expect(rows(page)).toHaveText([/closed/]);
 
@@ -77,8 +78,8 @@ test("10,000 memories and 200 conversations are paged, filtered, changed and del
     await expect(rows(page).first()).toContainText("Shelf 100", { timeout: 90_000 });
     expect((await api.tool("get_stats", {})).total_nodes).toBe(9900);
 
-    await openPage(page, "Conversations");
-    await expect(page.getByText("200 conversations")).toBeVisible();
+    await show(page, "Chats");
+    await expect(page.getByText("200 chats")).toBeVisible();
     for (let step = 0; step < 3; step++) await button(page, "Next").click();
     await expect(button(page, "Next")).toBeDisabled();
     await page.getByLabel("Filter by title").fill("topic42x");
@@ -87,17 +88,19 @@ test("10,000 memories and 200 conversations are paged, filtered, changed and del
     await expectAccessible(page);
     await choose(page, "Delete conversation");
     await button(page, "Delete it").click();
-    await expect(page.getByText("0 conversations")).toBeVisible();
+    await expect(page.getByText("199 chats")).toBeVisible();
     const exported = await (await api.fetch("GET", "/api/graph/export")).text();
     expect([exported.includes("topic42x"), exported.includes("topic43x")]).toEqual([false, true]);
 
     await button(page, "Sign out").click();
     await signIn(page, await createKey(dev, tenant, ["graph:read"]), "#page=conversations&of=p&session=session-43");
     await expect(page.getByText("Reply about topic43x")).toBeVisible();
-    for (const name of ["Conversations", "Memories"]) {
-        await openPage(page, name);
+    await expect(page.getByRole("button", { name: /^Actions/ })).toHaveCount(0);
+    await page.getByRole("link", { name: "All chats" }).click();
+    for (const name of ["Chats", "Notes"]) {
+        await show(page, name);
         await expect(button(page, "Next")).toBeEnabled();
-        await expect(page.getByRole("button", { name: /^(Delete|Close|New)/ })).toHaveCount(0);
+        await expect(page.getByRole("button", { name: /^(Delete|Retire|Add|Actions)/ })).toHaveCount(0);
     }
     // The embedding of the rest would slow the tests after this one.
     await new Api(dev.adminUrl, dev.operatorKey).call("DELETE", `/api/admin/tenants/${tenant}?confirm=${tenant}`);
@@ -138,7 +141,7 @@ test("memories are joined through their conversation, and deleted with their sou
     await canvas.click(hub);
     await expect(page.getByRole("list", { name: "Turns" })).toContainText("tea in the morning");
 
-    await openPage(page, "Memories");
+    await openPage(page, "All projects");
     await rows(page).getByRole("link", { name: "tea in the morning" }).click();
     await expect(inspector(page).getByRole("img", { name: "Graph of" })).toBeVisible();
     await expectAccessible(page);
@@ -154,8 +157,11 @@ test("what agents see is shown with its reasons, and corrected or retired there"
     const decision = await api.store("Orders are kept in PostgreSQL", { project: "p", node_type: "decision" });
     const fact = await api.store("The ferry leaves at dawn", { project: "p" });
     await signIn(page, api, "#page=context&project=p");
-    const briefing = page.getByRole("region", { name: "At the start" }).getByRole("listitem");
-    await expect(briefing).toContainText([/PostgreSQL.*on purpose/, /ferry/]);
+    const briefing = page.getByRole("region", { name: "Project page" }).getByRole("listitem");
+    await expect(briefing).toContainText([/PostgreSQL/, /ferry/]);
+    await choose(briefing.first(), "Evidence");
+    await expect(page.getByRole("dialog")).toContainText(/PostgreSQL.*on purpose/);
+    await page.keyboard.press("Escape");
     await choose(briefing.first(), "Retire");
     await expect(briefing).toHaveCount(1);
     expect(await api.memory(decision)).toMatchObject({ state: "closed" });

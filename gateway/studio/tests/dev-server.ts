@@ -112,6 +112,18 @@ export class Api {
         return this.call("POST", `/api/tools/${name}`, body);
     }
 
+    /** The text that an assistant gets from a tool of `/mcp/agent`. */
+    async asAgent(name: string, input: object): Promise<string> {
+        const body = { jsonrpc: "2.0", id: 1, method: "tools/call", params: { name, arguments: input } };
+        const { result } = await this.call<{ result: { content: [{ text: string }]; isError?: boolean } }>(
+            "POST",
+            "/mcp/agent",
+            body,
+        );
+        if (result.isError) throw new Error(result.content[0].text);
+        return result.content[0].text;
+    }
+
     async store(content: string, fields: object = {}): Promise<string> {
         const body = { label: content, content, node_type: "fact", ...fields };
         return (await this.call<{ id: string }>("POST", "/api/graph/nodes", body)).id;

@@ -16,6 +16,32 @@ interface Fixtures {
     api: Api;
     /** Starts an HTTP server on loopback for the duration of the test, and returns its origin. */
     serve: (listener: RequestListener) => Promise<string>;
+    /** A page that shares no cookies or storage with `page`. */
+    otherDevice: Page;
+}
+
+export const PHONE = { width: 390, height: 800 };
+
+/** Every test fails on an uncaught exception, a CSP violation or a request that leaves loopback. */
+async function prepare(page: Page, problems: string[]): Promise<void> {
+    page.on("pageerror", (error) => problems.push(error.message));
+    page.on("console", (message) => {
+        if (/Content.Security.Policy|Trusted/i.test(message.text())) problems.push(message.text());
+    });
+    page.on("request", (request) => {
+        if (!/^(blob:)?http:\/\/127\.0\.0\.1:/.test(request.url())) problems.push(request.url());
+    });
+    if (!process.env.STUDIO_FROM_DIST) return;
+    await page.context().route(/\/studio\/\w+\.(js|css)$/, async (route) => {
+        const url = route.request().url();
+        // A worker runs under the policy of its own response.
+        const served = /(word|pdf)\.js$/.test(url) ? await fetch(url, { method: "HEAD" }) : undefined;
+        const policy = served?.headers.get("content-security-policy");
+        await route.fulfill({
+            path: `dist/${basename(url)}`,
+            headers: policy ? { "content-security-policy": policy } : {},
+        });
+    });
 }
 
 export const test = base.extend<Fixtures, { dev: Awaited<ReturnType<typeof startDev>> }>({
@@ -39,24 +65,18 @@ export const test = base.extend<Fixtures, { dev: Awaited<ReturnType<typeof start
         });
         for (const server of servers) server.close().closeAllConnections();
     },
-    // Every test fails on an uncaught exception, a CSP violation or a request that leaves loopback.
     page: async ({ page }, provide) => {
         const problems: string[] = [];
-        page.on("pageerror", (error) => problems.push(error.message));
-        page.on("console", (message) => {
-            if (/Content.Security.Policy|Trusted/i.test(message.text())) problems.push(message.text());
-        });
-        page.on("request", (request) => {
-            if (!/^(blob:)?http:\/\/127\.0\.0\.1:/.test(request.url())) problems.push(request.url());
-        });
-        if (process.env.STUDIO_FROM_DIST) {
-            await page
-                .context()
-                .route(/\/studio\/\w+\.(js|css)$/, (route) =>
-                    route.fulfill({ path: `dist/${basename(route.request().url())}` }),
-                );
-        }
+        await prepare(page, problems);
         await provide(page);
+        expect(problems).toEqual([]);
+    },
+    otherDevice: async ({ browser }, provide) => {
+        const page = await browser.newPage();
+        const problems: string[] = [];
+        await prepare(page, problems);
+        await provide(page);
+        await page.close();
         expect(problems).toEqual([]);
     },
 });
@@ -73,7 +93,16 @@ export async function signIn(page: Page, { url, key }: { url: string; key: strin
     await page.goto(`${url}/studio${fragment}`);
     await page.getByLabel("API key").fill(key);
     await page.keyboard.press("Enter");
-    await expect(button(page, "Sign out")).toBeVisible();
+    await expectSignedIn(page);
+}
+
+/** A phone has Sign out in its menu. */
+const expectSignedIn = (page: Page) => expect(button(page, "Sign out").or(button(page, "Menu"))).toBeVisible();
+
+export async function accept(page: Page, invitationLink: string): Promise<void> {
+    await page.goto(invitationLink);
+    await button(page, "Accept the invitation").click();
+    await expectSignedIn(page);
 }
 
 /** Consents on the gateway's page, with a key or an invitation. */
@@ -109,18 +138,31 @@ export async function choose(
     await scope.getByRole("menuitem", { name: item, exact: true }).click();
 }
 
-export async function openProject(page: Page, name: string): Promise<void> {
+/** Narrows Search, Trash and the like to one project. */
+export async function narrowTo(page: Page, name: string): Promise<void> {
     await page.getByRole("button", { name: /^Project:/ }).click();
     await page.getByLabel("Find a project").fill(name);
     await page.keyboard.press("Enter");
 }
 
+/** Opens a page or a project from the sidebar. */
 export async function openPage(page: Page, name: string): Promise<void> {
-    const navigation = page.getByRole("navigation");
-    const link = navigation.getByRole("link", { name, includeHidden: true });
-    await link.waitFor({ state: "attached" });
-    if (await link.isHidden()) await navigation.locator("summary").click();
-    await link.click();
+    await expectSignedIn(page);
+    if (await button(page, "Menu").isVisible()) await button(page, "Menu").click();
+    await page.getByRole("navigation").getByRole("link", { name }).click();
+}
+
+export const openTab = (page: Page, name: string) =>
+    page.getByRole("group", { name: "Tabs" }).getByRole("link", { name }).click();
+
+/** Filters a project's contents. */
+export const show = (page: Page, kind: string) => button(page.getByRole("group", { name: "Show" }), kind).click();
+
+export async function expectNoSidewaysScroll(page: Page): Promise<void> {
+    const excess = await page
+        .locator("html, .scroll")
+        .evaluateAll((all) => all.map((one) => one.scrollWidth - one.clientWidth));
+    expect(Math.max(...excess)).toBe(0);
 }
 
 /** Cytoscape registers itself on its container. */

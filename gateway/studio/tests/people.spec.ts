@@ -6,8 +6,9 @@ import {
     expect,
     expectAccessible,
     inspector,
+    narrowTo,
     openPage,
-    openProject,
+    show,
     signIn,
     test,
 } from "./fixtures.ts";
@@ -84,7 +85,7 @@ test("an administrator adds, finds, renames, groups, removes and readmits a pers
     await button(dialog, "Cancel").click();
     await expect(people.last()).not.toContainText("removed");
     await people.last().getByRole("link").click();
-    await expect(rows(page, "Memories")).toHaveText([/Invoices are monthly.*Bo/]);
+    await expect(rows(page, "Notes")).toHaveText([/Invoices are monthly.*Bo/]);
 });
 
 test("an administrator replaces and withdraws an invitation, and manages an application's key", async ({
@@ -105,11 +106,12 @@ test("an administrator replaces and withdraws an invitation, and manages an appl
         return page.evaluate(() => navigator.clipboard.readText());
     };
     await button(page, "Invite").click();
-    await dialog.getByLabel("Name").fill("Bo");
-    await button(dialog, "Create link").click();
+    await dialog.getByLabel("Names").fill("Bo");
+    await button(dialog, "Create links").click();
     const first = await copy();
-    const pending = page.getByRole("region", { name: "Pending invitations" }).getByRole("listitem");
-    await button(pending, "Copy a new link").click();
+    const pending = rows(page, "People").filter({ hasText: "invited until" });
+    await choose(pending, "Invite again");
+    await button(dialog, "Create link").click();
     const second = await copy();
     expect(second).toContain("#invitation=wgi_");
     expect(second).not.toBe(first);
@@ -117,7 +119,7 @@ test("an administrator replaces and withdraws an invitation, and manages an appl
 
     await button(page, "New key").click();
     await dialog.getByLabel("Application").fill("Shop");
-    await dialog.getByRole("checkbox").uncheck();
+    await dialog.getByLabel("It may also store").uncheck();
     await button(dialog, "Create key").click();
     const shop = new Api(dev.url, await copy());
     expect(await me(shop)).toMatchObject({ kind: "service", scopes: ["graph:read"] });
@@ -128,7 +130,8 @@ test("an administrator replaces and withdraws an invitation, and manages an appl
     await button(dialog, "Revoke").click();
     await expect.poll(async () => (await shop.fetch("GET", "/api/me")).status).toBe(401);
 
-    await choose(pending, "Withdraw");
+    await choose(pending, "Withdraw invitation");
+    await button(dialog, "Withdraw").click();
     await expect(pending).toHaveCount(0);
     await page.goto(second);
     await button(page, "Accept the invitation").click();
@@ -181,10 +184,10 @@ test("a member filters memories and conversations by author, across keys", async
     await bo.store("Invoices are monthly", { project: "p" });
     await laptop.store("Releases go out on Tuesday", { project: "p" });
     await signIn(page, ada, "#page=memories");
-    await expect(rows(page, "Memories")).toHaveCount(3);
+    await expect(rows(page, "Notes")).toHaveCount(3);
     await expect(adminLinks(page)).toHaveCount(0);
     await select(page, "Author").selectOption({ label: "Bo" });
-    await expect(rows(page, "Memories")).toHaveText([/Releases.*Bo/, /Invoices.*Bo/]);
+    await expect(rows(page, "Notes")).toHaveText([/Releases.*Bo/, /Invoices.*Bo/]);
 
     for (const [session_id, api] of Object.entries({ first: ada, second: laptop })) {
         await api.tool("observe_conversation", {
@@ -195,8 +198,8 @@ test("a member filters memories and conversations by author, across keys", async
         });
     }
     await page.reload();
-    await openPage(page, "Conversations");
-    const conversations = page.getByRole("list", { name: "Conversations" }).getByRole("link");
+    await show(page, "Chats");
+    const conversations = page.getByRole("list", { name: "Chats" }).locator("li:has(a)");
     await expect(conversations).toHaveText([/second question.*Bo/]);
     await select(page, "Author").selectOption({ label: "All authors" });
     await expect(conversations).toHaveText([/Bo/, /Ada/]);
@@ -209,7 +212,7 @@ test("admin:read changes nobody, and a restricted key sees nobody", async ({ pag
     await button(page, "Sign out").click();
 
     await signIn(page, await keyWith(dev, tenant, { scopes: ADMIN, permissions: ["read=team/*"] }), "#page=people");
-    await expect(page.getByText("This page is still empty")).toBeVisible();
+    await expect(page.getByText("Nothing has changed yet")).toBeVisible();
     await expect(adminLinks(page).or(select(page, "Author")).or(page.getByRole("alert"))).toHaveCount(0);
 });
 
@@ -217,7 +220,8 @@ test("a person is warned of their key's expiry, and writes to Personal", async (
     const api = await keyWith(dev, tenant, { expires_in_days: 1 });
     await signIn(page, api, "#page=memories");
     await expect(page.getByRole("note")).toContainText(/expire/i);
-    await openProject(page, "Personal");
+    await openPage(page, "Graph");
+    await narrowTo(page, "Personal");
     await button(page, "New memory").click();
     await expect(page.getByRole("dialog").getByLabel("Project")).toHaveValue("Personal");
     await page.getByLabel("Content").fill("I prefer tea");

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import type { Page } from "@playwright/test";
 import type { Api } from "./dev-server.ts";
-import { button, choose, expect, expectAccessible, openPage, openProject, signIn, test } from "./fixtures.ts";
+import { button, choose, expect, expectAccessible, openPage, openTab, signIn, test } from "./fixtures.ts";
 
 const CHARTS = "git.example/acme/charts";
 
@@ -11,7 +11,7 @@ const told = async (api: Api) => JSON.stringify((await api.call("GET", `/api/pag
 
 test("a line reads as a document, and is retired and brought back by keyboard", async ({ page, api }) => {
     await api.store("Run `make tides` before <sailing>", { project: CHARTS, node_type: "rule" });
-    await signIn(page, api);
+    await signIn(page, api, `#project=${CHARTS}`);
     await expect(lines(page).locator("code")).toHaveText("make tides");
     await expect(lines(page)).toHaveText([/^Run make tides before <sailing>You · (just now|\d+ minutes ago)$/]);
     const download = page.waitForEvent("download");
@@ -40,7 +40,7 @@ test("a line that did not fit is pinned in one step", async ({ page, api }) => {
         const content = `Berth ${n} takes no vessel longer than ${100 + n} metres unless the harbour master has agreed in writing.`;
         await api.store(content, { project: CHARTS, node_type: "decision" });
     }
-    await signIn(page, api);
+    await signIn(page, api, `#project=${CHARTS}`);
     const waiting = lines(page, "Not on the page").first();
     const text = await waiting.locator("p").innerText();
     await expectAccessible(page);
@@ -64,7 +64,7 @@ test("a recurring failure is hidden, brought back, and made a trap", async ({ pa
             messages,
         });
     }
-    await signIn(page, api);
+    await signIn(page, api, `#project=${CHARTS}`);
     const failures = lines(page, "Recurring failures");
     await expect(failures).toHaveText([/^make tides.*2 conversations/]);
     await button(failures, "Hide").click();
@@ -75,17 +75,18 @@ test("a recurring failure is hidden, brought back, and made a trap", async ({ pa
     await button(page, "Add").click();
     await expect(lines(page)).toHaveText([/^Start the gauge daemon/]);
     await expect(failures).toHaveCount(0);
-    await openPage(page, "Memories");
+    await openTab(page, "Contents");
     await expect(page.getByRole("row", { name: "Start the gauge" }).locator(".type")).toHaveText("trap");
 });
 
-test("Studio opens on a repository, and finds others and end users by name", async ({ page, api }) => {
+test("a repository opens on its rules, and others and end users are found by name", async ({ page, api }) => {
     await api.store("Tide tables are in UTC.", { project: "git.example/acme/tides", node_type: "rule" });
     await api.store("Give depths in fathoms.", { project: CHARTS, node_type: "rule" });
     await api.store("I pay by invoice.", { project: "shop/users/u1", node_type: "preference" });
     await signIn(page, api);
+    await openPage(page, "charts");
     await expect(lines(page)).toHaveText([/fathoms/]);
-    await button(page, "Project: charts").click();
+    await button(page, "Go to a project").click();
     await expect(page.getByRole("region", { name: "Repositories" }).getByRole("button")).toHaveText([
         /^charts/,
         /^tides/,
@@ -93,9 +94,12 @@ test("Studio opens on a repository, and finds others and end users by name", asy
     await expect(page.getByRole("region", { name: "End users" }).getByRole("button")).toHaveText([/^u1/]);
     await expectAccessible(page);
     await page.keyboard.press("Escape");
-    await openProject(page, "TID");
+    await expect(page.getByRole("dialog")).toBeHidden();
+    await page.keyboard.press("p");
+    await page.getByLabel("Find a project").fill("TID");
+    await page.keyboard.press("Enter");
     await expect(lines(page)).toHaveText([/UTC/]);
-    await openPage(page, "Memories");
+    await openTab(page, "Contents");
     await expect(page.getByRole("row", { name: "UTC" }).locator(".type")).toHaveText("rule");
 });
 
@@ -110,7 +114,7 @@ test("Activity shows a retired and a replaced line, and restores them", async ({
         });
     await api.call("PATCH", `/api/graph/nodes/${(await rule("Name buoys after birds")).id}`, { valid_to: "now" });
     await rule("Give depths in metres", [(await rule("Give depths in fathoms")).id]);
-    await signIn(page, api);
+    await signIn(page, api, `#project=${CHARTS}`);
     await choose(lines(page), "Evidence");
     await expect(page.getByText("It replaced: Give depths in fathoms")).toBeVisible();
     await page.keyboard.press("Escape");

@@ -10,7 +10,7 @@ test("a read-only key can change nothing", async ({ page, dev, tenant, api }) =>
     const edge = edges[0]?.id ?? "no conflict";
     const reader = await createKey(dev, tenant, ["graph:read"]);
     const writeControls = page.getByRole("button", {
-        name: /^(New|Edit|Link|Delete|Confirm|Keep|Merge|Preview|Import)/,
+        name: /^(New|Add|Actions|Edit|Link|Delete|Confirm|Keep|Merge|Preview|Import)/,
     });
 
     await signIn(page, reader, `#memory=${id}`);
@@ -77,6 +77,15 @@ test("markup in every stored field stays text", async ({ page, dev, tenant, api 
         await expect(page.getByRole("dialog")).toBeVisible();
         await expectText();
         await button(page, "Cancel").click();
+    }
+    await page.getByRole("searchbox").fill(`Redis ${markup("query")}`);
+    await page.keyboard.press("Enter");
+    await expect(results(page).first()).toBeVisible();
+    await expectText("user");
+    for (const name of ["Home", "Activity", markup("project"), "Graph"]) {
+        await openPage(page, name);
+        await expect(page.getByRole("navigation").getByRole("link", { name })).toHaveAttribute("aria-current", "page");
+        await expectText("content");
     }
     await page.getByRole("searchbox").fill(`Redis ${markup("query")}`);
     await page.keyboard.press("Enter");

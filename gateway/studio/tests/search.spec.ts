@@ -46,7 +46,7 @@ test("matches are grouped, highlighted and filtered, and open where they are", a
 
 test("a slash opens the search from any page, ready for typing", async ({ page, api }) => {
     await api.store("The office is in Berlin");
-    await signIn(page, api);
+    await signIn(page, api, "#page=trash");
     await page.keyboard.press("/");
     await expect(page.getByRole("searchbox")).toBeFocused();
     await page.keyboard.type("office\n");

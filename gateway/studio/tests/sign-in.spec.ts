@@ -17,12 +17,12 @@ test("a key signs in, survives a reload, and is signed out when revoked", async 
 
     await signIn(page, api, "#page=memories");
     await page.reload();
-    await expect(page.getByText("No memories yet")).toBeVisible();
+    await expect(page.getByText("There are no notes yet")).toBeVisible();
     await button(page, "Sign out").click();
     expect(await storedInBrowser(page)).toEqual([]);
 
     await signIn(page, api, "#page=memories");
-    await expect(page.getByText("No memories yet")).toBeVisible();
+    await expect(page.getByText("There are no notes yet")).toBeVisible();
     await new Api(dev.adminUrl, dev.operatorKey).call("DELETE", `/api/admin/keys/${api.key.split("_")[2] ?? ""}`);
     await page.getByRole("searchbox").fill("anything");
     await page.keyboard.press("Enter");

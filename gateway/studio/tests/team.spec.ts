@@ -8,7 +8,17 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Page } from "@playwright/test";
 import { Api, binary, createKey } from "./dev-server.ts";
-import { button, choose, expect, expectAccessible, openPage, results, test } from "./fixtures.ts";
+import {
+    accept,
+    button,
+    choose,
+    expect,
+    expectAccessible,
+    expectNoSidewaysScroll,
+    openPage,
+    results,
+    test,
+} from "./fixtures.ts";
 
 const PROJECT = "git.example/acme/charts";
 const SECRET = "quince-7741-marzipan";
@@ -55,7 +65,7 @@ async function inspect(page: Page, name: string): Promise<void> {
     await expectAccessible(page);
     for (const width of [390, 1280]) {
         await page.setViewportSize({ width, height: 800 });
-        expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBeLessThanOrEqual(width);
+        await expectNoSidewaysScroll(page);
         for (const colorScheme of process.env.SCREENSHOTS ? (["dark", "light"] as const) : []) {
             await page.emulateMedia({ colorScheme });
             await expect(page.locator("html")).toHaveAttribute("data-theme", colorScheme);
@@ -66,21 +76,15 @@ async function inspect(page: Page, name: string): Promise<void> {
     }
 }
 
-async function accept(page: Page, link: string): Promise<void> {
-    await page.goto(link);
-    await button(page, "Accept the invitation").click();
-    await expect(button(page, "Sign out")).toBeVisible();
-}
-
-test("a lead sets up a team and does the daily jobs", async ({ page, browser }) => {
+test("a lead sets up a team and does the daily jobs", async ({ page, otherDevice: colleague }) => {
     test.setTimeout(240_000);
     const home = mkdtempSync(join(tmpdir(), "waggle-team-"));
     const server = await startStandalone(home);
-    const colleague = await browser.newPage();
     const dialog = page.getByRole("dialog");
     const line = (text: string) => page.locator(".lines > li").filter({ hasText: text });
     const search = async (query: string) => {
         await openPage(page, "Search");
+        await expect(page.getByText("Search notes, documents and chats")).toBeVisible();
         await page.getByRole("searchbox").fill(query);
         await page.keyboard.press("Enter");
     };
@@ -89,9 +93,12 @@ test("a lead sets up a team and does the daily jobs", async ({ page, browser }) 
             await accept(page, server.link);
             await page.getByLabel("Your name").fill("Lena");
             await page
-                .getByLabel("Shared repositories")
-                .fill("https://git.example/acme/charts.git\ngit.example/acme/tides");
+                .getByRole("textbox", { name: "Projects" })
+                .fill("https://git.example/acme/charts.git\ngit.example/acme/tides\nhr");
             await page.getByLabel("Colleagues", { exact: true }).fill("Cy");
+            await page.getByRole("group", { name: "Who has access to hr" }).getByLabel("Only members").check();
+            await page.getByRole("group", { name: "Members of hr" }).getByLabel("Cy").check();
+            await inspect(page, "setup-form");
             await button(page, "Save and invite").click();
             const link = await page.getByRole("list", { name: "Invitations" }).locator("code").innerText();
             await inspect(page, "setup");
@@ -100,7 +107,8 @@ test("a lead sets up a team and does the daily jobs", async ({ page, browser }) 
             await expect(colleague.getByRole("alert")).toContainText("used or expired");
             await colleague.goto("about:blank");
             await accept(colleague, link);
-            await expect(colleague.getByText("This page is still empty")).toBeVisible();
+            await expect(colleague.getByRole("heading", { name: "Welcome, Cy" })).toBeVisible();
+            await expect(colleague.getByRole("link", { name: "hr Only members" })).toBeVisible();
             await expect(colleague.getByRole("link", { name: "People" })).toBeHidden();
         });
 
@@ -133,9 +141,9 @@ test("a lead sets up a team and does the daily jobs", async ({ page, browser }) 
 
         await test.step("see this week's work, and what an agent was told and why", async () => {
             await openPage(page, "Activity");
-            const list = page.getByRole("list", { name: "Conversations" });
+            const list = page.getByRole("list", { name: "Chats" });
             await expect(list.getByRole("heading").first()).toHaveText(/^\w+day, \w+ \d+, \d{4}$/);
-            await expect(list.getByRole("link")).toHaveText([/compass rose.*Ana/, /legend.*Ben/]);
+            await expect(list.locator("li:has(a)")).toHaveText([/compass rose.*Ana/, /legend.*Ben/]);
             await list.getByRole("link").first().click();
             await page.getByText("What the agent was told").first().click();
             await expect(line("fathoms")).toContainText("Ben");
@@ -147,15 +155,15 @@ test("a lead sets up a team and does the daily jobs", async ({ page, browser }) 
         });
 
         await test.step("fix a line, and apply a rule everywhere", async () => {
-            await openPage(page, "Project");
+            await openPage(page, "charts");
             await choose(line("fathoms"), "Edit");
             await dialog.getByLabel("Content").fill("Give depths in fathoms and feet, not metres.");
             await button(dialog, "Save").click();
             await expect(line("fathoms and feet")).toBeVisible();
-            await choose(line("generated tiles"), "Apply to every repository");
+            await choose(line("generated tiles"), "Apply to every project");
             await button(dialog, "Apply").click();
             await expect(dialog).toBeHidden();
-            await expect(line("generated tiles")).toContainText("every repository");
+            await expect(line("generated tiles")).toContainText("every project");
             expect(JSON.stringify(await ben.call("GET", "/api/page?project=git.example/acme/tides"))).toContain(
                 "generated tiles",
             );
@@ -207,7 +215,7 @@ test("a lead sets up a team and does the daily jobs", async ({ page, browser }) 
         });
 
         await test.step("keep a renamed repository's memory", async () => {
-            await openPage(page, "Project");
+            await openPage(page, "charts");
             await choose(page, "Record a rename");
             await dialog.getByLabel("New name").fill("git@git.example:acme/atlas.git");
             await button(dialog, "Keep its memory").click();
@@ -265,7 +273,6 @@ test("a lead sets up a team and does the daily jobs", async ({ page, browser }) 
             expect((await new Api(server.url, server.operatorKey).fetch("GET", "/api/admin/tenants")).status).toBe(404);
         });
     } finally {
-        await colleague.close();
         await server.stop();
         rmSync(home, { recursive: true });
     }

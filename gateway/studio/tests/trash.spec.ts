@@ -1,16 +1,6 @@
 import type { Page } from "@playwright/test";
 import { Api, createKey } from "./dev-server.ts";
-import {
-    button,
-    choose,
-    expect,
-    expectAccessible,
-    inspector,
-    openPage,
-    openProject,
-    signIn,
-    test,
-} from "./fixtures.ts";
+import { button, choose, expect, expectAccessible, inspector, narrowTo, openPage, signIn, test } from "./fixtures.ts";
 
 const ADMIN = ["graph:read", "graph:write", "admin:read", "admin:write"];
 const rows = (page: Page) => page.getByRole("table", { name: "Trash" }).locator("tbody tr");
@@ -91,14 +81,14 @@ test("emptying asks first, and keeps to the selected project", async ({ page, de
     await button(page, "Empty trash").click();
     await button(page, "Delete permanently").click();
     await expect(page.getByText("Permanently deleted 1 memory.")).toBeVisible();
-    await openProject(page, "All projects");
+    await narrowTo(page, "All projects");
     await expect(rows(page)).toHaveText([/blog/]);
 });
 
 test("a person empties the trash of their personal project", async ({ page, api }) => {
     await remove(api, await api.store("I like tea", { project: ".personal" }));
     await signIn(page, api, "#page=trash");
-    await openProject(page, "Personal");
+    await narrowTo(page, "Personal");
     await button(page, "Empty trash").click();
     await button(page, "Delete permanently").click();
     await expect(page.getByText("Permanently deleted 1 memory.")).toBeVisible();

@@ -83,15 +83,17 @@ function ConditionList() {
                     <p>Nothing needs attention.</p>
                 ) : (
                     <Table label="Conditions" columns={["Severity", "Problem", "Remedy"]}>
-                        {conditions.map(({ severity, message, remedy }) => (
-                            <tr key={message}>
-                                <th scope="row">
-                                    <span class={severity === "critical" ? "badge bad" : "badge"}>{severity}</span>
-                                </th>
-                                <td>{message}</td>
-                                <td>{remedy}</td>
-                            </tr>
-                        ))}
+                        {conditions
+                            .filter(({ caused_by }) => !caused_by)
+                            .map(({ severity, message, remedy }) => (
+                                <tr key={message}>
+                                    <th scope="row">
+                                        <span class={severity === "critical" ? "badge bad" : "badge"}>{severity}</span>
+                                    </th>
+                                    <td>{message}</td>
+                                    <td>{remedy}</td>
+                                </tr>
+                            ))}
                     </Table>
                 )
             }

@@ -101,16 +101,20 @@ export const linkPath = (id: string) => `api/graph/edges/${encodeURIComponent(id
 
 const ATTEMPTS_MAX = 60;
 
-/** For one of many idempotent requests: waits out the rate limit, and resumes a call that ran out of time. */
-export async function patiently<T>(call: () => Promise<T>): Promise<T> {
+async function repeating<T>(codes: string[], call: () => Promise<T>): Promise<T> {
     for (let attempt = 1; ; attempt++) {
         try {
             return await call();
         } catch (error) {
-            const passes =
-                error instanceof ApiError && ["rate_limited", "service_unavailable"].includes(error.code ?? "");
+            const passes = error instanceof ApiError && codes.includes(error.code ?? "");
             if (!passes || attempt === ATTEMPTS_MAX) throw error;
             await new Promise((resolve) => setTimeout(resolve, 1000));
         }
     }
 }
+
+/** For one of many idempotent requests: waits out the rate limit, and resumes a call that ran out of time. */
+export const patiently = <T>(call: () => Promise<T>) => repeating(["rate_limited", "service_unavailable"], call);
+
+/** For one of many requests that must not run twice. */
+export const withinRateLimit = <T>(call: () => Promise<T>) => repeating(["rate_limited"], call);

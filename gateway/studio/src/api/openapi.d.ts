@@ -5,53 +5,60 @@
 // ef1e9c874617e29e convert_file
 // f4dbfe9df4a03482 create_key
 // 8d4febbe764e425e decide_approval
-// af24fd929fe383f5 dedup_candidates
+// 623d12d2ba2c1774 dedup_candidates
 // 112671c33b1ead4b empty_trash
 // e331d4380cbd7ed8 end_grant
-// c087140facbd79cf erase
+// 302958dda7b9883a erase
 // 62426016739897cc get_approval
 // 1f4de411b32d173c get_cluster
 // 3d15bc6345251e67 get_edge
 // 2807cd931c7f28e3 get_me
 // 87545ec2ea3f423b get_node
-// c09b72994a992b22 get_node_history
+// 8073c554b12e0246 get_node_history
 // 22ba15a1bb682924 get_page
 // 6da1e767bc3c18a1 get_stats
 // 730b951dacdc2c6a get_team
 // a8da51e2adab05ec get_usage
 // 36e5796aca0943e3 handoff
 // 31c60d886e0a077f import_file
+// a2df8900c861ec7b import_pages
 // 76f46d2938b57763 invite
 // 9b89de51a2cd7c52 list_approvals
 // 82b081c8a62db1c7 list_audit_events
 // 5fddaa0b1b4570ac list_busiest
-// cac69d1cec9d4fe4 list_conditions
-// 02501d69f7faaf75 list_conflicts
+// 619e0a00f4dbd700 list_conditions
+// eb00615ed6c3ebd2 list_conflicts
 // ce3f9751ae396574 list_context_scopes
-// 9996d033e37a502d list_end_user_notes
+// 19949b493c06ed94 list_end_user_notes
 // 3a5034e6905748e2 list_grants
-// 3b567088e635ee42 list_graph
+// eda4c48239dd831e list_graph
 // fd874897548aa35e list_keys
 // 02dd7aa1396b5752 list_names
+// a0d85d47980080e8 list_own_projects
+// 23371f3451d2d531 list_pages
 // c0d66f2059a5026e list_people
-// a2f6b68140722648 list_sites
+// 0fb13a4cf49fcc8b list_projects
+// daac8d8de6a5d43d list_sections
+// 1cf8b66b26eee5fd list_sites
+// 1c9982cea90e5fbd list_sources
 // d3a89892610b75e4 list_tenants
 // bc264428691015da list_trash
-// 866cd081c85a07a3 list_turns
+// b928ef2c746dae98 list_turns
 // ea57bc28d5ba0c16 memory_capabilities
-// 2a3b87081e5a3a85 memory_replay
+// 70ebbfaf6e86c86b memory_replay
 // 5e3fceb504234426 name_authors
-// 54d5ad9c2e82a943 prime_context
-// ef38a67c69a67526 query_graph
+// 7e9b307cc4182603 prime_context
+// 3ac7a5de8eff92c1 query_graph
 // cbf27528e262029a read_audit_chain
 // 4abe36366adecbab recall_for_prompt
 // c1dd722a900dbf5b remove_person
-// 5519dfba553d8841 resolve_conflict
+// 996224ab9ebe1dcd resolve_conflict
 // 6df75b80bbb1370b restore_trash
+// 09ec2b565b6b03dc set_project_members
 // 4e1d1b15ba1b0d1a show_recalled
 // b802c632faecc61f store_edge
 // bffbb5d424a7b08c store_node
-// b6d0d4ee406e2094 timeline
+// 4a57b5a8461cf702 timeline
 // 733299c1d711e0e7 update_person
 export interface paths {
     "/api/admin/audit-chain": {
@@ -176,6 +183,38 @@ export interface paths {
         get: operations["list_keys"];
         put?: never;
         post: operations["create_key"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/admin/projects": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get: operations["list_projects"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/admin/projects/members": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post: operations["set_project_members"];
         delete?: never;
         options?: never;
         head?: never;
@@ -454,6 +493,22 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/me/projects": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get: operations["list_own_projects"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/page": {
         parameters: {
             query?: never;
@@ -544,6 +599,70 @@ export interface paths {
         get?: never;
         put?: never;
         post: operations["show_recalled"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/sources": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get: operations["list_sources"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/sources/import": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post: operations["import_pages"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/sources/pages": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get: operations["list_pages"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/sources/sections": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get: operations["list_sections"];
+        put?: never;
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -1005,7 +1124,9 @@ export interface components {
             label?: string;
             node_type: string;
             origin_site?: string;
+            page_status?: string;
             project?: string;
+            source?: string;
             state?: string | null;
             submitted_by?: string;
             superseded_by?: string;
@@ -1049,6 +1170,14 @@ export interface components {
             next: number | null;
             tenant_id: string;
         };
+        ChangedProject: {
+            applied: boolean;
+            opened?: components["schemas"]["OpenedHistory"] | null;
+            project: components["schemas"]["Project"];
+            sites?: string[];
+            warnings?: string[];
+            writers_losing_access?: components["schemas"]["PersonName"][];
+        };
         ClusterStatus: {
             cluster_id: string;
             format_version: number;
@@ -1058,8 +1187,10 @@ export interface components {
             shards: components["schemas"]["ShardStatus"][];
         };
         Condition: {
+            caused_by?: string;
             message: string;
             name: string;
+            node?: string;
             remedy: string;
             severity: components["schemas"]["Severity"];
         };
@@ -1234,6 +1365,7 @@ export interface components {
             } | null;
             review?: string[];
             sessions: number;
+            sources?: components["schemas"]["KeptSource"][];
             tenant_id: string;
             turns: number;
         };
@@ -1250,11 +1382,13 @@ export interface components {
         };
         Event: {
             author?: string;
+            count?: number;
             edge_id?: string;
             kind: string;
             label?: string;
             line?: components["schemas"]["BriefNode"] | null;
             node_id?: string;
+            project?: string;
             said_at?: string | null;
             successor?: components["schemas"]["BriefNode"] | null;
             summary?: string;
@@ -1273,6 +1407,7 @@ export interface components {
             warnings?: string[];
         };
         Evicted: {
+            kept: number;
             memories: number;
             next: number | null;
             turns: number;
@@ -1299,6 +1434,7 @@ export interface components {
             outbound: string[];
             outbound_lag_records: number;
             outbound_lag_seconds: number;
+            peer_error: string | null;
             peer_rules: components["schemas"]["Rule"][];
             quarantined: number;
             refused_by_peer: number;
@@ -1307,6 +1443,7 @@ export interface components {
             sends_names: boolean;
             shares_nothing: boolean;
             skipped_deletions: number;
+            stalled_seconds: number;
             tenant: string;
             truncated: boolean;
             unconfirmed: string[];
@@ -1471,6 +1608,10 @@ export interface components {
             invitation: string;
             offer: components["schemas"]["Offer"] | null;
         };
+        KeptSource: {
+            project: string;
+            source?: string;
+        };
         KeyPage: {
             keys: components["schemas"]["ListedKey"][];
             next?: string | null;
@@ -1591,9 +1732,11 @@ export interface components {
             node_type: string;
             origin_site?: string;
             outside_period?: boolean;
+            page_status?: string;
             possibly_outdated?: boolean;
             project?: string;
             score?: number | null;
+            source?: string;
             state?: string | null;
             stated_at?: string | null;
             submitted_by?: string;
@@ -1602,6 +1745,7 @@ export interface components {
             support?: boolean;
             tags?: string[];
             turn_ids?: string[];
+            undated?: boolean;
             updated_at: string;
             updated_by?: string;
             valid_from?: string | null;
@@ -1640,25 +1784,75 @@ export interface components {
             version: number;
         };
         Offer: {
+            added_projects: components["schemas"]["Project2"][];
+            kept_projects: string[];
             peer: string;
             shared: components["schemas"]["Shared"] | null;
             terms: components["schemas"]["Terms"] | null;
+            unreached_offices: string[];
+        };
+        OpenedHistory: {
+            memories: number;
+            turns: number;
         };
         Overview: {
             fingerprint: string;
             name: string;
             peers: components["schemas"]["Peer"][];
         };
+        OwnProject: {
+            access: string;
+            description?: string;
+            may_write: boolean;
+            name: string;
+        };
+        OwnProjects: {
+            projects: components["schemas"]["OwnProject"][];
+        };
         Page: {
             next_cursor?: string;
             token_estimate: number;
             truncated: boolean;
+        };
+        PageImported: {
+            conflicts?: components["schemas"]["VaultConflict"][];
+            created?: number;
+            has_copy?: boolean;
+            is_draft?: boolean;
+            path: string;
+            refusal?: string;
+            removed?: number;
+            renamed_from?: string | null;
+            returned?: number;
+            updated?: number;
+            warnings?: string[];
+        };
+        Pages: {
+            gone: string[];
+            pages: components["schemas"]["StoredPage"][];
+            pending_vectors: number;
+            unnamed_pages?: number;
+        };
+        PageSection: {
+            content: string;
+            id: string;
+            label: string;
+            state: string;
+        };
+        PageSections: {
+            sections: components["schemas"]["PageSection"][];
+        };
+        PagesImported: {
+            batch?: number | null;
+            dry_run: boolean;
+            pages: components["schemas"]["PageImported"][];
         };
         Peer: {
             addresses: string[];
             error: string | null;
             feeds: components["schemas"]["Feed"][];
             fingerprint: string;
+            is_paused_by_restore: boolean;
             name: string;
             state: string;
             warning: string | null;
@@ -1708,6 +1902,32 @@ export interface components {
             id: string;
             label: string;
             similarity: number;
+        };
+        Project: {
+            access: string;
+            description?: string;
+            listed: boolean;
+            members: components["schemas"]["ProjectMember"][];
+            members_of?: string;
+            name: string;
+            other_names?: string[];
+            right?: string;
+            suspended: boolean;
+        };
+        Project2: {
+            description: string;
+            is_read_only: boolean;
+            name: string;
+        };
+        ProjectList: {
+            has_list: boolean;
+            projects: components["schemas"]["Project"][];
+        };
+        ProjectMember: {
+            id: string;
+            kind: string;
+            name: string;
+            people?: components["schemas"]["PersonName"][];
         };
         Quarantine: {
             records: components["schemas"]["Quarantined"][];
@@ -1797,6 +2017,7 @@ export interface components {
             entries: components["schemas"]["ReplayEntry"][];
             memory_id: string;
             partial: boolean;
+            sections?: components["schemas"]["BriefNode"][];
             walk_truncated: boolean;
         };
         ReplayEntry: {
@@ -1937,6 +2158,15 @@ export interface components {
             place: string;
             reason: string;
         };
+        Source: {
+            pages: number;
+            project: string;
+            sections: number;
+            source: string;
+        };
+        Sources: {
+            sources: components["schemas"]["Source"][];
+        };
         Stats: {
             bytes: number;
             closed_nodes: number;
@@ -2033,6 +2263,13 @@ export interface components {
             version?: number | null;
             weight?: number | null;
         };
+        StoredPage: {
+            date?: string | null;
+            key: string;
+            path: string;
+            sections: number;
+            status?: string;
+        };
         Subject: components["schemas"]["Node"] | components["schemas"]["Tombstone"] | {
             id: string;
         };
@@ -2051,9 +2288,14 @@ export interface components {
             truncated: boolean;
         };
         Terms: {
+            access: components["schemas"]["Project2"][];
             aliases: string[];
+            can_be_asked: boolean;
+            further_rules: components["schemas"]["Rule"][];
             memories: number;
+            projects: components["schemas"]["Project2"][];
             rules: components["schemas"]["Rule"][];
+            stored: components["schemas"]["Planned"][];
             tenant: string;
             turns: number;
         };
@@ -2510,6 +2752,77 @@ export interface operations {
             };
         };
     };
+    list_projects: {
+        parameters: {
+            query?: {
+                name?: string | null;
+                person?: string | null;
+                tenant_id?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ProjectList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    set_project_members: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    add?: string[] | null;
+                    confirm?: boolean;
+                    create?: boolean;
+                    dry_run?: boolean;
+                    everybody_reads?: boolean | null;
+                    members?: string[] | null;
+                    name: string;
+                    remove?: string[] | null;
+                };
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChangedProject"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
     list_sites: {
         parameters: {
             query?: {
@@ -2803,6 +3116,7 @@ export interface operations {
                 project?: string;
                 relationship?: ("relates_to" | "contradicts" | "depends_on" | "part_of" | "updates" | "derived_from" | "similar_to" | "reflects_on")[] | null;
                 session_id?: string;
+                without_documents?: boolean;
             };
             header?: never;
             path?: never;
@@ -2938,6 +3252,7 @@ export interface operations {
                 person?: string | null;
                 project?: string;
                 session_id?: string;
+                without_session?: boolean;
             };
             header?: never;
             path?: never;
@@ -3065,6 +3380,33 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["EndedGrant"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    list_own_projects: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["OwnProjects"];
                 };
             };
             default: {
@@ -3330,6 +3672,142 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["AgentContext"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    list_sources: {
+        parameters: {
+            query?: {
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Sources"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    import_pages: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    batch?: number | null;
+                    dry_run?: boolean;
+                    files: {
+                        committed_at?: string | null;
+                        path: string;
+                        text: string;
+                    }[];
+                    folder?: string;
+                    missing?: string[];
+                    modified_at?: string | null;
+                    project: string;
+                    source?: string;
+                };
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PagesImported"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    list_pages: {
+        parameters: {
+            query: {
+                folder?: string;
+                project: string;
+                source?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Pages"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    list_sections: {
+        parameters: {
+            query: {
+                folder?: string;
+                page: string;
+                project: string;
+                source?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PageSections"];
                 };
             };
             default: {
@@ -3705,6 +4183,7 @@ export interface operations {
                     query: string;
                     retrieval_mode?: "fusion" | "graph" | "replay";
                     session_id?: string;
+                    since?: string | null;
                     strict_scope?: boolean;
                     tags?: string[];
                     token_budget?: number;
@@ -3860,6 +4339,7 @@ export interface operations {
         requestBody: {
             content: {
                 "application/json": {
+                    activity?: boolean;
                     agent_id?: string;
                     cursor?: string | null;
                     include_evidence?: boolean;

@@ -172,6 +172,9 @@ function SingleSignOn() {
             <button type="button" aria-disabled={action.busy} onClick={() => action.run(() => startSignIn(provider))}>
                 Continue with {isGateway(provider) ? "Waggle sign-in" : new URL(provider.issuer).hostname}
             </button>
+            {isGateway(provider) && (
+                <small>On a new device, this lets you approve it from one where you are signed in.</small>
+            )}
             <ErrorNotice error={action.error} />
             <hr />
         </>

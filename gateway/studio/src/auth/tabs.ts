@@ -1,5 +1,6 @@
 // Messages between Studio's open tabs. The credential is never written anywhere that outlasts them.
 import type { Tokens } from "./oidc.ts";
+import { scriptUrl } from "../ui/script-url.ts";
 
 /** The ID is no secret. It tells which tabs a sign-out concerns. */
 export interface SharedSignIn {
@@ -8,10 +9,6 @@ export interface SharedSignIn {
 }
 
 type Message = { wanted: true } | { offered: SharedSignIn } | { renewed: Tokens };
-
-interface TrustedTypes {
-    createPolicy(name: string, rules: { createScriptURL(): string }): { createScriptURL(input: string): string };
-}
 
 const RELAY = "/studio/relay.js";
 const ANSWER_MILLIS = 500;
@@ -39,9 +36,7 @@ const after = (millis: number) => new Promise<undefined>((resolve) => setTimeout
 
 async function register(): Promise<boolean> {
     if (!workers) return false;
-    const types = (window as { trustedTypes?: TrustedTypes }).trustedTypes;
-    const script = types?.createPolicy("relay", { createScriptURL: () => RELAY }).createScriptURL("") ?? RELAY;
-    await workers.register(script, { scope: RELAY });
+    await workers.register(scriptUrl(RELAY), { scope: RELAY });
     return true;
 }
 

@@ -7,24 +7,26 @@ import { WithCode } from "../ui/highlight.tsx";
 import { href, toMemory } from "../ui/route.ts";
 import { Table } from "../ui/Table.tsx";
 import { useWorkspace } from "../workspace.ts";
+import { NoteMenu } from "./NoteMenu.tsx";
 
 interface Props {
     memories: FullMemory[];
     /** The one in the inspector. */
     opened?: string;
-    selected: string[];
-    onSelect: (ids: string[]) => void;
+    selected?: string[];
+    /** Absent where none can be selected. */
+    onSelect?: (ids: string[]) => void;
 }
 
-export function MemoryTable({ memories, opened, selected, onSelect }: Props) {
-    const { project, canWrite } = useWorkspace();
+export function MemoryTable({ memories, opened, selected = [], onSelect }: Props) {
+    const { project } = useWorkspace();
     const toggle = (id: string) =>
-        onSelect(selected.includes(id) ? selected.filter((other) => other !== id) : [...selected, id]);
+        onSelect?.(selected.includes(id) ? selected.filter((other) => other !== id) : [...selected, id]);
     return (
-        <Table label="Memories" columns={[...(canWrite ? ["Select"] : []), "Memory", "Author", "Stored"]}>
+        <Table label="Notes" columns={[...(onSelect ? ["Select"] : []), "Note", "Author", "Stored", "Actions"]}>
             {memories.map((memory) => (
                 <tr key={memory.id} aria-current={memory.id === opened}>
-                    {canWrite && (
+                    {onSelect && (
                         <td>
                             <input
                                 type="checkbox"
@@ -45,6 +47,9 @@ export function MemoryTable({ memories, opened, selected, onSelect }: Props) {
                     </td>
                     <td class="muted">{memory.author && <Author id={memory.author} person={memory.person} />}</td>
                     <td class="muted date">{formatDate(memory.created_at ?? memory.updated_at)}</td>
+                    <td class="menu-cell">
+                        <NoteMenu id={memory.id} project={memory.project} text={memory.content} />
+                    </td>
                 </tr>
             ))}
         </Table>

@@ -3,10 +3,11 @@ import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { memoryPath, request } from "../api/client.ts";
 import type { FullMemory } from "../api/types.ts";
+import { MoveNote } from "../browse/MoveNote.tsx";
 import { Conversation } from "../inspector/Conversation.tsx";
 import { EditMemory } from "../inspector/EditMemory.tsx";
 import { Evidence } from "../inspector/Evidence.tsx";
-import { isEndUser } from "../project/names.ts";
+import { isEndUser, useMayWrite } from "../project/names.ts";
 import { ageInWords } from "../ui/Age.tsx";
 import { Author } from "../ui/Author.tsx";
 import { Dialog, FormDialog } from "../ui/Dialog.tsx";
@@ -80,18 +81,19 @@ function Byline({ line, withOrigin, isWaiting }: Display & { line: Line }) {
                 .map((label) => (
                     <span class={label === "pinned" ? "badge accent" : "badge"}>{label}</span>
                 ))}
-            {line.everywhere && <span class="badge">every repository</span>}
+            {line.everywhere && <span class="badge">every project</span>}
             {line.branch && <span class="badge">branch {line.branch}</span>}
             {withOrigin && <span>{ORIGINS[line.origin]}</span>}
         </span>
     );
 }
 
-type View = "edit" | "evidence" | "everywhere";
+type View = "edit" | "evidence" | "everywhere" | "move";
 
 function Item({ line, withOrigin, isWaiting }: Display & { line: Line }) {
     const { content, node_id: id = "", turn, pinned, suggested } = line;
-    const { canWrite, changed } = useWorkspace();
+    const { project, changed } = useWorkspace();
+    const canWrite = useMayWrite()(line.everywhere ? "" : project);
     const action = useWrite();
     const [opened, setOpened] = useState<{ view: View; memory: FullMemory }>();
     const [reading, setReading] = useState(false);
@@ -117,7 +119,7 @@ function Item({ line, withOrigin, isWaiting }: Display & { line: Line }) {
     const spread = async () => {
         await applyEverywhere(id);
         close();
-        changed("The line now applies to every repository.");
+        changed("The line now applies to every project.");
     };
     const canChange = canWrite && !!id;
     const decisions = canChange && isWaiting ? [suggested ? confirm : pin, retire] : [];
@@ -127,7 +129,8 @@ function Item({ line, withOrigin, isWaiting }: Display & { line: Line }) {
         turn && { title: "Open turn", onSelect: () => setReading(true) },
         canChange && opens("Edit", "edit"),
         canChange && pin,
-        canChange && !line.everywhere && opens("Apply to every repository", "everywhere"),
+        canChange && !line.everywhere && opens("Apply to every project", "everywhere"),
+        canChange && !suggested && opens("Move", "move"),
         canChange && retire,
     ].filter((other) => !decisions.some((decision) => decision === other));
     return (
@@ -142,6 +145,7 @@ function Item({ line, withOrigin, isWaiting }: Display & { line: Line }) {
             </div>
             <Menu label="Actions for this line" items={others} />
             {opened?.view === "edit" && <EditMemory memory={opened.memory} onClose={close} />}
+            {opened?.view === "move" && <MoveNote memory={opened.memory} onClose={close} />}
             {opened?.view === "evidence" && (
                 <Dialog title="Evidence" onClose={close}>
                     <p class="text">
@@ -153,7 +157,7 @@ function Item({ line, withOrigin, isWaiting }: Display & { line: Line }) {
                 </Dialog>
             )}
             {opened?.view === "everywhere" && (
-                <FormDialog title="Apply to every repository?" submit="Apply" onSubmit={spread} onClose={close}>
+                <FormDialog title="Apply to every project?" submit="Apply" onSubmit={spread} onClose={close}>
                     <p class="turn text">{content}</p>
                     <p>
                         Every colleague’s agent then reads it, in your name. Its conversation and its earlier wordings

@@ -34,7 +34,7 @@ export async function setPinned(id: string, pinned: boolean): Promise<void> {
 
 export const reopen = (id: string) => request("PATCH", memoryPath(id), { body: { reopen: true } });
 
-/** The project that stands for every repository. */
+/** The project that stands for all others. */
 export const EVERYWHERE = ".all";
 
 export const applyEverywhere = (id: string) =>

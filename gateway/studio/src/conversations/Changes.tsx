@@ -1,21 +1,21 @@
-// Who added, replaced or retired which line.
+// Who added, replaced, retired or deleted what.
 import { useCallback } from "preact/hooks";
 import { memoryPath, PAGE_BUDGET, request, tool } from "../api/client.ts";
 import type { FullMemory, Schemas } from "../api/types.ts";
 import { Decisions } from "../context/Lines.tsx";
 import { EVERYWHERE, reopen } from "../context/load.ts";
-import { partsOf } from "../project/names.ts";
+import { partsOf, useMayWrite } from "../project/names.ts";
 import { Age } from "../ui/Age.tsx";
 import { useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
+import { count, shorten } from "../ui/format.ts";
 import { WithCode } from "../ui/highlight.tsx";
-import { Await, Empty, ErrorNotice } from "../ui/states.tsx";
+import { href, toPage } from "../ui/route.ts";
+import { Await, ErrorNotice } from "../ui/states.tsx";
 import { useWrite } from "../ui/write.ts";
 import { useWorkspace } from "../workspace.ts";
 
 type Change = Schemas["Event"];
-
-const CHANGES_MAX = 100;
 
 /** A change has its line's present state, which only the latest one of that line has caused. */
 function verbOf({ kind, line, successor }: Change, isLatest: boolean): string {
@@ -37,7 +37,8 @@ async function restore({ node_id: id = "", successor }: Change): Promise<void> {
 
 function Item({ change, isLatest }: { change: Change; isLatest: boolean }) {
     const { line, successor, author = "", timestamp } = change;
-    const { project, canWrite, changed } = useWorkspace();
+    const { project, changed } = useWorkspace();
+    const canWrite = useMayWrite()(line?.project);
     const action = useWrite();
     const hasEnded = isLatest && line?.state === "closed";
     const onSelect = () =>
@@ -57,7 +58,7 @@ function Item({ change, isLatest }: { change: Change; isLatest: boolean }) {
                     )}
                 </span>
                 <p>
-                    <WithCode text={line?.content ?? ""} />
+                    <WithCode text={shorten(line?.content ?? "", 400)} />
                 </p>
                 {hasEnded && successor && (
                     <p class="muted">
@@ -73,32 +74,56 @@ function Item({ change, isLatest }: { change: Change; isLatest: boolean }) {
     );
 }
 
-export function Changes() {
+/** Deletions, whose text is gone, or the changes of an import. */
+function Run({ change: { line, author = "", timestamp, project = "", count: length = 0 } }: { change: Change }) {
+    const what = line ? "updated documents" : `deleted ${count(length, "item")}`;
+    const target = line
+        ? { ...toPage("contents", project || EVERYWHERE), show: "documents" }
+        : toPage("trash", project);
+    return (
+        <li>
+            <div>
+                <span class="badges">
+                    <span>
+                        <Author id={author} /> {what} · <Age time={timestamp} />
+                    </span>
+                    <span class="project">{partsOf(project || EVERYWHERE).name}</span>
+                </span>
+                <a href={href(target)}>
+                    {line
+                        ? `${line.label?.split(" › ")[0] ?? ""} (${count(length, "change")} in all)`
+                        : "See the trash"}
+                </a>
+            </div>
+        </li>
+    );
+}
+
+export function Changes({ limit }: { limit: number }) {
     const { project, revision } = useWorkspace();
     const load = useCallback(
-        () => tool("timeline", { project, lines: true, limit: CHANGES_MAX, token_budget: PAGE_BUDGET }),
-        [project],
+        () => tool("timeline", { project, activity: true, limit, token_budget: PAGE_BUDGET }),
+        [project, limit],
     );
     return (
-        <section class="card" aria-label="Changes">
-            <h2>Latest changes</h2>
-            <Await value={useLoad(load, revision)}>
-                {({ items }) =>
-                    items.length ? (
-                        <ul class="lines">
-                            {items.map((change) => (
-                                <Item
-                                    key={`${change.node_id} ${change.kind} ${change.timestamp}`}
-                                    change={change}
-                                    isLatest={items.find(({ node_id }) => node_id === change.node_id) === change}
-                                />
-                            ))}
-                        </ul>
-                    ) : (
-                        <Empty title="No line has changed yet" />
-                    )
-                }
-            </Await>
-        </section>
+        <Await value={useLoad(load, revision)}>
+            {({ items }) =>
+                items.length ? (
+                    <ul class="card lines">
+                        {items.map((change) => {
+                            const key = `${change.node_id} ${change.kind} ${change.timestamp}`;
+                            const isLatest = items.find(({ node_id }) => node_id === change.node_id) === change;
+                            return change.count ? (
+                                <Run key={key} change={change} />
+                            ) : (
+                                <Item key={key} change={change} isLatest={isLatest} />
+                            );
+                        })}
+                    </ul>
+                ) : (
+                    <p class="muted">Nothing has changed yet.</p>
+                )
+            }
+        </Await>
     );
 }

@@ -4,6 +4,7 @@ import { Lines } from "../context/Lines.tsx";
 import { loadRecalled, recalledIn } from "../context/load.ts";
 import { deleteConversation, deleteTurn, EFFECTS } from "../inspector/DeleteTurns.tsx";
 import { AddLine } from "../project/AddLine.tsx";
+import { useMayWrite } from "../project/names.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
 import { useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
@@ -11,30 +12,35 @@ import { FormDialog } from "../ui/Dialog.tsx";
 import { capitalize, formatTime, shorten } from "../ui/format.ts";
 import { Markdown } from "../ui/Markdown.tsx";
 import { Menu } from "../ui/Menu.tsx";
-import { href, toMemory } from "../ui/route.ts";
+import { href, navigate, toMemory, type Route } from "../ui/route.ts";
 import { Await, Empty } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
+import { titleOf } from "./chats.ts";
 import { loadTurns } from "./turns.ts";
 
 const TURNS_PER_STEP = 200;
 
+/** The conversation that `route` names. `back` is the list that it was opened from. */
+export function OpenChat({ route: { session = "", of: project = "", turn }, back }: { route: Route; back: Route }) {
+    return <Reader key={`${project} ${session}`} project={project} session={session} start={turn} back={back} />;
+}
+
 interface Props {
     project: string;
     session: string;
-    title: string;
     /** The ID of the turn at which it opens. */
     start?: string;
-    /** The address of the list, which a phone hides. */
-    back: string;
-    onDeleted: () => void;
+    back: Route;
 }
 
-export function Reader({ project, session, title, start, back, onDeleted }: Props) {
-    const { revision, canWrite, changed } = useWorkspace();
+function Reader({ project, session, start, back }: Props) {
+    const { revision, changed } = useWorkspace();
+    const canWrite = useMayWrite()(project);
     const loaded = useLoad(
         useCallback(() => loadTurns(project, session), [project, session]),
         revision,
     );
+    const title = titleOf(loaded.data?.turns.find(({ role }) => role === "user")?.text?.slice(0, 400) ?? "") || session;
     const [steps, setSteps] = useState(1);
     const startsAt = loaded.data?.turns.findIndex((turn) => turn.transcript_id === start) ?? 0;
     const shown = Math.max(startsAt, 0) + steps * TURNS_PER_STEP;
@@ -43,7 +49,7 @@ export function Reader({ project, session, title, start, back, onDeleted }: Prop
     const remove = async (target: Turn | "conversation") => {
         await (target === "conversation" ? deleteConversation(project, session) : deleteTurn(target.transcript_id));
         setDeleting(undefined);
-        if (target === "conversation") onDeleted();
+        if (target === "conversation") navigate(back);
         changed(`Deleted the ${what}.`);
     };
     return (
@@ -51,7 +57,7 @@ export function Reader({ project, session, title, start, back, onDeleted }: Prop
             {({ turns, truncated }) => (
                 <>
                     <div class="reader-title">
-                        <a class="back" href={back} aria-label="All conversations">
+                        <a class="back" href={href(back)} aria-label="All chats">
                             ←
                         </a>
                         <h2>{title}</h2>
@@ -105,7 +111,7 @@ export function Reader({ project, session, title, start, back, onDeleted }: Prop
     );
 }
 
-function Message({ turn, isStart, onDelete }: { turn: Turn; isStart: boolean; onDelete?: () => void }) {
+export function Message({ turn, isStart, onDelete }: { turn: Turn; isStart: boolean; onDelete?: () => void }) {
     const element = useRef<HTMLLIElement>(null);
     const [isAdding, setAdding] = useState(false);
     useLayoutEffect(() => {

@@ -3,14 +3,14 @@ import { Icon } from "../ui/Icon.tsx";
 import { navigate, toSearch } from "../ui/route.ts";
 import { useShortcut } from "../ui/shortcut.ts";
 
-export function SearchBox({ query, page = "graph" }: { query: string; page?: string }) {
+export function SearchBox({ query, page = "graph", autofocus }: { query: string; page?: string; autofocus?: boolean }) {
     const input = useRef<HTMLInputElement>(null);
     const [text, setText] = useState(query);
     // A deferred effect could overwrite what the user has typed since the render.
     useLayoutEffect(() => setText(query), [query]);
     useLayoutEffect(() => {
-        if (page === "search" && !input.current?.value) input.current?.focus();
-    }, [page]);
+        if (autofocus && !input.current?.value) input.current?.focus();
+    }, [autofocus]);
     useShortcut("/", () => input.current?.select());
     const submit = (q: string) => navigate({ ...toSearch(q.trim()), page });
     return (

@@ -12,10 +12,16 @@ import { Side } from "./Side.tsx";
 
 const PAIRS_PER_STEP = 10;
 
+/** A document repeats itself on purpose, and a merge would take a section from its page. */
+async function loadPairs(project: string) {
+    const found = await tool("dedup_candidates", { project, token_budget: PAGE_BUDGET });
+    return { ...found, pairs: found.pairs.filter(({ a, b }) => !a.source && !b.source) };
+}
+
 export function Duplicates() {
     const { project, revision } = useWorkspace();
     const [shown, setShown] = useState(PAIRS_PER_STEP);
-    const load = useCallback(() => tool("dedup_candidates", { project, token_budget: PAGE_BUDGET }), [project]);
+    const load = useCallback(() => loadPairs(project), [project]);
     return (
         <Await value={useLoad(load, revision)}>
             {({ pairs, truncated, warnings }) => (

@@ -3,6 +3,7 @@ import { useCallback, useState } from "preact/hooks";
 import { ApiError, memoryPath, PAGE_BUDGET, request, tool } from "../api/client.ts";
 import type { FullMemory, Link, Memory, Version } from "../api/types.ts";
 import { hasOwnLabel, isOpenConflict, merge, titleOf } from "../graph/model.ts";
+import { useMayWrite } from "../project/names.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
 import { fetchPages, useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
@@ -116,7 +117,8 @@ function Actions({
     candidates,
     onExpand,
 }: Omit<Props, "id"> & { memory: FullMemory; reload: () => void }) {
-    const { canWrite, changed } = useWorkspace();
+    const { changed } = useWorkspace();
+    const canWrite = useMayWrite()(memory.project);
     const [dialog, setDialog] = useState<"edit" | "link" | "delete">();
     const [withSources, setWithSources] = useState(false);
     const close = () => setDialog(undefined);

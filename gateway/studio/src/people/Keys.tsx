@@ -1,9 +1,10 @@
-// The keys that no colleague holds: invitations that wait, and applications.
+// The keys of applications.
 import { useState } from "preact/hooks";
 import { request } from "../api/client.ts";
-import type { Key, Person, Schemas } from "../api/types.ts";
-import { invite, type Invited } from "../team/api.ts";
-import { InvitationDialog } from "../team/Invitations.tsx";
+import type { Key, ManagedProject, Person, Schemas } from "../api/types.ts";
+import { distinct, entryOf } from "../project/names.ts";
+import { MultipleChoice } from "../team/AccessFields.tsx";
+import { changeMembers } from "../team/projects.ts";
 import { Age } from "../ui/Age.tsx";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { Checkbox, TextField } from "../ui/fields.tsx";
@@ -12,78 +13,26 @@ import { Menu } from "../ui/Menu.tsx";
 import { usePaged } from "../ui/paged.ts";
 import { Pager } from "../ui/Pager.tsx";
 import { NewKey } from "../ui/Secret.tsx";
-import { ErrorNotice } from "../ui/states.tsx";
-import { useWrite } from "../ui/write.ts";
 import { useWorkspace } from "../workspace.ts";
 
 const PAGE_SIZE = 10;
 
-const revoke = (key: Key) => request("DELETE", `api/admin/keys/${encodeURIComponent(key.key_id)}`);
+export const revoke = (key: Pick<Key, "key_id">) =>
+    request("DELETE", `api/admin/keys/${encodeURIComponent(key.key_id)}`);
 
-export function PendingInvitations({ keys }: { keys: Key[] }) {
-    const { changed } = useWorkspace();
-    const action = useWrite();
-    const [invited, setInvited] = useState<Invited>();
-    const pending = keys.filter((key) => key.invited_until);
-    const { shown, ...pager } = usePaged(pending, PAGE_SIZE);
-    // The server keeps no link, so copying one makes another, which ends the first.
-    const copy = async ({ name, person }: Key) => {
-        const created = await invite(person?.name ?? name, person?.id);
-        setInvited(created);
-        changed(`The earlier link of ${created.name} no longer works.`);
-    };
-    const withdraw = async (key: Key) => {
-        await revoke(key);
-        changed("Invitation withdrawn.");
-    };
-    return (
-        <>
-            {pending.length > 0 && (
-                <section class="stack" aria-label="Pending invitations">
-                    <h2>Pending invitations</h2>
-                    <ul class="card lines">
-                        {shown.map((key) => (
-                            <li key={key.key_id}>
-                                <div>
-                                    <p>{key.person?.name ?? key.name}</p>
-                                    <span class="badges">
-                                        <span>
-                                            Invited <Age time={key.created_at} />
-                                        </span>
-                                        <span class="project">works until {formatDate(key.invited_until ?? "")}</span>
-                                    </span>
-                                </div>
-                                <button
-                                    type="button"
-                                    class="small"
-                                    aria-disabled={action.busy}
-                                    onClick={() => action.run(() => copy(key))}
-                                >
-                                    Copy a new link
-                                </button>
-                                <Menu
-                                    label="Actions for this invitation"
-                                    items={[
-                                        {
-                                            title: "Withdraw",
-                                            danger: true,
-                                            onSelect: () => action.run(() => withdraw(key)),
-                                        },
-                                    ]}
-                                />
-                            </li>
-                        ))}
-                    </ul>
-                    {pending.length > PAGE_SIZE && <Pager {...pager}>{pending.length} invitations</Pager>}
-                    <ErrorNotice error={action.error} />
-                </section>
-            )}
-            {invited && <InvitationDialog invited={invited} onClose={() => setInvited(undefined)} />}
-        </>
-    );
-}
+/** The projects that a key's rules name. */
+const confinementOf = ({ permissions }: Key) =>
+    distinct((permissions ?? []).map((rule) => rule.replace(/^\w+=|\/\*$/g, "")));
 
-export function ApplicationKeys({ keys, people }: { keys: Key[]; people: Person[] }) {
+export function ApplicationKeys({
+    keys,
+    people,
+    managed,
+}: {
+    keys: Key[];
+    people: Person[];
+    managed: ManagedProject[];
+}) {
     const { changed } = useWorkspace();
     const [dialog, setDialog] = useState<Key | "new">();
     const services = new Set(people.filter(({ kind }) => kind === "service").map(({ id }) => id));
@@ -112,6 +61,7 @@ export function ApplicationKeys({ keys, people }: { keys: Key[]; people: Person[
                                 <span class="badges">
                                     <span>
                                         {key.scopes.includes("graph:write") ? "Reads and writes" : "Reads only"}
+                                        {confinementOf(key).length > 0 && ` in ${confinementOf(key).join(", ")}`}
                                     </span>
                                     <span class="project">
                                         {key.last_used_at ? (
@@ -138,7 +88,7 @@ export function ApplicationKeys({ keys, people }: { keys: Key[]; people: Person[
                 <p class="muted">An application or a CI job signs in with a key of its own. None has one now.</p>
             )}
             {own.length > PAGE_SIZE && <Pager {...pager}>{own.length} keys</Pager>}
-            {dialog === "new" && <CreateApplicationKey onClose={close} />}
+            {dialog === "new" && <CreateApplicationKey managed={managed} onClose={close} />}
             {typeof dialog === "object" && (
                 <FormDialog
                     title="Revoke this key?"
@@ -154,8 +104,13 @@ export function ApplicationKeys({ keys, people }: { keys: Key[]; people: Person[
     );
 }
 
-function CreateApplicationKey({ onClose }: { onClose: () => void }) {
-    const { changed } = useWorkspace();
+function CreateApplicationKey({ managed, onClose }: { managed: ManagedProject[]; onClose: () => void }) {
+    const { changed, projects } = useWorkspace();
+    const [isConfined, setConfined] = useState(false);
+    const [chosen, setChosen] = useState<string[]>([]);
+    const names = distinct([...managed, ...projects].map((project) => project.name)).filter(
+        (project) => project !== "*",
+    );
     const [name, setName] = useState("");
     const [days, setDays] = useState("90");
     const [writes, setWrites] = useState(true);
@@ -163,15 +118,36 @@ function CreateApplicationKey({ onClose }: { onClose: () => void }) {
     if (secret) return <NewKey secret={secret} onClose={onClose} />;
     const create = async () => {
         const scopes = writes ? ["graph:read", "graph:write"] : ["graph:read"];
-        const body = { name: name.trim(), scopes, expires_in_days: Number(days) };
-        setSecret((await request<Schemas["CreatedKey"]>("POST", "api/admin/service-keys", { body })).key);
+        if (isConfined && !chosen.length) throw new Error("Choose at least one project.");
+        const rights = writes ? ["write", "transcripts"] : ["transcripts"];
+        const permissions = isConfined
+            ? chosen.flatMap((project) => rights.map((right) => `${right}=${project}`))
+            : undefined;
+        const body = { name: name.trim(), scopes, permissions, expires_in_days: Number(days) };
+        const created = await request<Schemas["CreatedKey"]>("POST", "api/admin/service-keys", { body });
+        try {
+            // A key's rules only narrow, so the service must also be a member where a project needs that.
+            for (const project of isConfined ? chosen : []) {
+                const { access = "open", members_of, name: entry } = entryOf(managed, project) ?? {};
+                if (access === "restricted" || (access === "read_only" && writes))
+                    await changeMembers({ name: members_of ?? entry, add: [created.person?.id] });
+            }
+        } catch (error) {
+            await revoke(created);
+            throw error;
+        }
+        setSecret(created.key);
         changed(`Created a key for ${body.name}.`);
     };
     return (
         <FormDialog title="New key for an application" submit="Create key" onSubmit={create} onClose={onClose}>
             <TextField
                 label="Application"
-                hint="It can read all that the team shares."
+                hint={
+                    isConfined
+                        ? "It becomes a member of the chosen projects that need one."
+                        : "It can read all that everybody reads."
+                }
                 value={name}
                 onChange={setName}
                 required
@@ -188,6 +164,17 @@ function CreateApplicationKey({ onClose }: { onClose: () => void }) {
             <Checkbox value={writes} onChange={setWrites}>
                 It may also store, edit and delete
             </Checkbox>
+            <Checkbox value={isConfined} onChange={setConfined}>
+                Confine it to some projects
+            </Checkbox>
+            {isConfined && (
+                <MultipleChoice
+                    legend="Projects"
+                    options={names.map((id) => ({ id, name: id }))}
+                    chosen={chosen}
+                    onChange={setChosen}
+                />
+            )}
         </FormDialog>
     );
 }

@@ -1,9 +1,9 @@
 import { useCallback, useState } from "preact/hooks";
-import type { Person } from "../api/types.ts";
+import type { ManagedProject, Person } from "../api/types.ts";
 import { Totals } from "../overview/Overview.tsx";
 import { loadUsage } from "../overview/usage.ts";
 import { Audience } from "../team/Audience.tsx";
-import { InvitePerson } from "../team/Invitations.tsx";
+import { InviteAgain, InvitePeople } from "../team/Invitations.tsx";
 import { EditRepositories } from "../team/Repositories.tsx";
 import { Sites } from "../team/Sites.tsx";
 import { useLoad } from "../ui/async.ts";
@@ -11,8 +11,8 @@ import { Icon } from "../ui/Icon.tsx";
 import { href } from "../ui/route.ts";
 import { Await, ErrorNotice } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
-import { ChangeRole, ReadmitPerson, RemovePerson } from "./access.tsx";
-import { ApplicationKeys, PendingInvitations } from "./Keys.tsx";
+import { ChangeRole, ReadmitPerson, RemovePerson, WithdrawInvitation } from "./access.tsx";
+import { ApplicationKeys } from "./Keys.tsx";
 import { loadKeys, loadPeople } from "./load.ts";
 import { PeopleTable, type Change } from "./PeopleTable.tsx";
 import { PersonForm } from "./PersonForm.tsx";
@@ -23,7 +23,15 @@ const searchable = ({ name, id, groups, credentials }: Person) =>
 const USAGE_DAYS = 14;
 const loadRecentUsage = () => loadUsage(USAGE_DAYS);
 
-export function People({ ownId, canManage }: { ownId?: string; canManage: boolean }) {
+export function People({
+    ownId,
+    canManage,
+    managed,
+}: {
+    ownId?: string;
+    canManage: boolean;
+    managed: ManagedProject[];
+}) {
     const { revision, team } = useWorkspace();
     const loaded = useLoad(loadPeople, revision);
     const keys = useLoad(
@@ -68,7 +76,7 @@ export function People({ ownId, canManage }: { ownId?: string; canManage: boolea
                     {team && (
                         <>
                             <button type="button" onClick={() => setChange({ kind: "repositories" })}>
-                                Repositories
+                                List of projects
                             </button>
                             <button type="button" class="primary" onClick={() => setChange({ kind: "new" })}>
                                 Invite
@@ -94,6 +102,7 @@ export function People({ ownId, canManage }: { ownId?: string; canManage: boolea
                             key={JSON.stringify([search, group])}
                             people={people.filter(matches)}
                             keys={keys.data ?? []}
+                            managed={managed}
                             ownId={ownId}
                             onChange={canManage ? setChange : undefined}
                         />
@@ -101,8 +110,9 @@ export function People({ ownId, canManage }: { ownId?: string; canManage: boolea
                 )}
             </Await>
             <ErrorNotice error={keys.error} retry={keys.reload} />
-            {keys.data && <PendingInvitations keys={keys.data} />}
-            {keys.data && loaded.data && <ApplicationKeys keys={keys.data} people={loaded.data.people} />}
+            {keys.data && loaded.data && (
+                <ApplicationKeys keys={keys.data} people={loaded.data.people} managed={managed} />
+            )}
             <section class="stack" aria-label="Use of memory">
                 <h2>Use of memory</h2>
                 <Await value={usage}>{(found) => <Totals usage={found} />}</Await>
@@ -113,8 +123,11 @@ export function People({ ownId, canManage }: { ownId?: string; canManage: boolea
             </section>
             {team && <Sites />}
             {team && <Audience team={team} />}
-            {change?.kind === "new" && <InvitePerson onClose={close} />}
-            {change?.kind === "invite" && <InvitePerson person={change.person} onClose={close} />}
+            {change?.kind === "new" && <InvitePeople onClose={close} />}
+            {change?.kind === "invite" && <InviteAgain person={change.person} onClose={close} />}
+            {change?.kind === "withdraw" && (
+                <WithdrawInvitation person={change.person} keys={keys.data ?? []} onClose={close} />
+            )}
             {change?.kind === "role" && <ChangeRole person={change.person} onClose={close} />}
             {change?.kind === "repositories" && team && <EditRepositories team={team} onClose={close} />}
             {change?.kind === "add" && <PersonForm knownGroups={groups} onClose={close} />}

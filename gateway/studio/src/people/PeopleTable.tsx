@@ -1,6 +1,9 @@
-import type { Key, Person } from "../api/types.ts";
+import type { Key, ManagedProject, Person } from "../api/types.ts";
+import { partsOf } from "../project/names.ts";
+import { Lock } from "../project/ProjectLinks.tsx";
+import { isMember } from "../team/projects.ts";
 import { Age } from "../ui/Age.tsx";
-import { count, countPeople, formatDate, formatLastUse } from "../ui/format.ts";
+import { countPeople, formatDate, formatLastUse } from "../ui/format.ts";
 import { Menu } from "../ui/Menu.tsx";
 import { usePaged } from "../ui/paged.ts";
 import { Pager } from "../ui/Pager.tsx";
@@ -12,13 +15,14 @@ import { useWorkspace } from "../workspace.ts";
 const PAGE_SIZE = 50;
 
 export interface Change {
-    kind: "edit" | "remove" | "readmit" | "invite" | "role";
+    kind: "edit" | "remove" | "readmit" | "invite" | "withdraw" | "role";
     person: Person;
 }
 
 interface Props {
-    /** They give credentials their names. */
+    /** They give credentials their names, and say who has not taken their invitation. */
     keys: Key[];
+    managed: ManagedProject[];
     ownId?: string;
     /** Absent if the reader may not make changes. */
     onChange?: (change: Change) => void;
@@ -32,7 +36,7 @@ export function PeopleTable({ people, ...props }: Props & { people: Person[] }) 
             <Pager {...pager}>{countPeople(people.length)}</Pager>
             <Table
                 label="People"
-                columns={["Name", "Groups", "Credentials", "Last used", ...(props.onChange ? ["Actions"] : [])]}
+                columns={["Name", "Groups", "Member of", "Last used", ...(props.onChange ? ["Actions"] : [])]}
             >
                 {shown.map((person) => (
                     <PersonRow key={person.id} person={person} {...props} />
@@ -42,11 +46,13 @@ export function PeopleTable({ people, ...props }: Props & { people: Person[] }) 
     );
 }
 
-function PersonRow({ person, keys, ownId, onChange }: Props & { person: Person }) {
-    const { id, name, kind, groups, credentials, removed_at } = person;
+function PersonRow({ person, keys, managed, ownId, onChange }: Props & { person: Person }) {
+    const { id, name, kind, groups, removed_at } = person;
     const { team, names } = useWorkspace();
     const hasNamesake = names.some((other) => other.name === name && other.id !== id);
     const isPromoted = team?.administrators.includes(id);
+    const invitedUntil = keys.find((key) => key.person?.id === id && key.invited_until)?.invited_until;
+    const projects = managed.filter((project) => !removed_at && !project.members_of && isMember(project, person));
     const canInvite = team && !removed_at && kind === "person";
     return (
         <tr>
@@ -56,6 +62,7 @@ function PersonRow({ person, keys, ownId, onChange }: Props & { person: Person }
                     {hasNamesake && <code>{id}</code>}
                     {id === ownId && <span class="badge good">you</span>}
                     {isPromoted && <span class="badge">administrator</span>}
+                    {invitedUntil && <span class="badge accent">invited until {formatDate(invitedUntil)}</span>}
                     {kind !== "person" && <span class="badge">{kind}</span>}
                     {removed_at && <span class="badge bad">removed {formatDate(removed_at)}</span>}
                 </span>
@@ -69,17 +76,18 @@ function PersonRow({ person, keys, ownId, onChange }: Props & { person: Person }
                     ))}
                 </span>
             </td>
-            <td class="muted">
-                {credentials.length ? <Credentials credentials={credentials} keys={keys} /> : "No credentials"}
+            <td>
+                <span class="badges">
+                    {projects.map((project) => (
+                        <span key={project.name} class="badge" title={project.name}>
+                            {partsOf(project.name.replace(/\/\*$/, "")).name}{" "}
+                            {project.access === "restricted" && <Lock />}
+                        </span>
+                    ))}
+                </span>
             </td>
             <td class="muted">
-                {person.last_used_at ? (
-                    <>
-                        Used <Age time={person.last_used_at} />
-                    </>
-                ) : (
-                    "Not used yet"
-                )}
+                <Credentials person={person} keys={keys} />
             </td>
             {onChange && (
                 <td>
@@ -112,6 +120,10 @@ function PersonRow({ person, keys, ownId, onChange }: Props & { person: Person }
                                     title: "Invite again",
                                     onSelect: () => onChange({ kind: "invite", person }),
                                 },
+                                invitedUntil && {
+                                    title: "Withdraw invitation",
+                                    onSelect: () => onChange({ kind: "withdraw", person }),
+                                },
                                 canInvite &&
                                     id !== ownId && {
                                         title: isPromoted ? "Demote" : "Promote",
@@ -126,14 +138,15 @@ function PersonRow({ person, keys, ownId, onChange }: Props & { person: Person }
     );
 }
 
-function Credentials({ credentials, keys }: Pick<Person, "credentials"> & Pick<Props, "keys">) {
+function Credentials({ person: { credentials, last_used_at: used }, keys }: { person: Person; keys: Key[] }) {
+    if (!credentials.length) return <>No credentials</>;
     const nameOf = (author: string) => {
         const key = keys.find(({ key_id }) => `key:${key_id}` === author);
         return key ? `${key.name}${key.revoked_at ? " (revoked)" : ""}` : author.replace(/^user:/, "");
     };
     return (
         <details>
-            <summary>{count(credentials.length, "credential")}</summary>
+            <summary>{used ? <Age time={used} /> : "Not used yet"}</summary>
             <ul>
                 {credentials.map(({ author, last_used_at }) => (
                     <li key={author}>

@@ -1,15 +1,16 @@
 // The dialogs that give and take away a person's access.
 import { useCallback, useState } from "preact/hooks";
 import { request } from "../api/client.ts";
-import type { Person } from "../api/types.ts";
+import type { Key, Person } from "../api/types.ts";
 import { setAdministrator } from "../team/api.ts";
 import { erase, MemoryLinks, Report, type Erased } from "../team/Erase.tsx";
-import { InvitePerson } from "../team/Invitations.tsx";
+import { InviteAgain } from "../team/Invitations.tsx";
 import { useLoad } from "../ui/async.ts";
 import { Dialog, FormDialog } from "../ui/Dialog.tsx";
 import { Checkbox } from "../ui/fields.tsx";
 import { Await } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
+import { revoke } from "./Keys.tsx";
 import { personPath } from "./load.ts";
 
 interface Props {
@@ -62,7 +63,7 @@ export function RemovePerson({ person, onClose }: Props) {
     };
     if (report) {
         const rest = report.review.length
-            ? " The command waggle erase --status lists what is left to review, except copies for every repository."
+            ? " The command waggle erase --status lists what is left to review, except copies for everybody."
             : "";
         return <Report erased={report} onClose={() => finish(rest)} />;
     }
@@ -102,6 +103,20 @@ export function RemovePerson({ person, onClose }: Props) {
     );
 }
 
+export function WithdrawInvitation({ person, keys, onClose }: Props & { keys: Key[] }) {
+    const { changed } = useWorkspace();
+    const withdraw = async () => {
+        for (const key of keys) if (key.person?.id === person.id && key.invited_until) await revoke(key);
+        onClose();
+        changed("Invitation withdrawn.");
+    };
+    return (
+        <FormDialog title="Withdraw this invitation?" submit="Withdraw" danger onSubmit={withdraw} onClose={onClose}>
+            <p>The link of “{person.name}” stops working.</p>
+        </FormDialog>
+    );
+}
+
 export function ChangeRole({ person, onClose }: Props) {
     const { changed, team } = useWorkspace();
     const isPromoted = !!team?.administrators.includes(person.id);
@@ -125,7 +140,7 @@ export function ChangeRole({ person, onClose }: Props) {
 export function ReadmitPerson({ person, onClose }: Props) {
     const { changed, team } = useWorkspace();
     const [done, setDone] = useState(false);
-    if (done && team && person.kind === "person") return <InvitePerson person={person} onClose={onClose} />;
+    if (done && team && person.kind === "person") return <InviteAgain person={person} onClose={onClose} />;
     if (done) return <KeyCommand person={person} onClose={onClose} />;
     const readmit = async () => {
         await request("PATCH", personPath(person.id), { body: { readmit: true } });

@@ -19,10 +19,12 @@ type Related = Schemas["RelatedLine"];
 interface Props {
     project: string;
     draft?: string;
+    /** Asks for the text alone. */
+    isNote?: boolean;
     onClose: () => void;
 }
 
-export function AddLine({ project, draft = "", onClose }: Props) {
+export function AddLine({ project, draft = "", isNote, onClose }: Props) {
     const { changed } = useWorkspace();
     const [content, setContent] = useState(draft);
     const [kind, setKind] = useState<keyof typeof KINDS>("rule");
@@ -32,7 +34,7 @@ export function AddLine({ project, draft = "", onClose }: Props) {
         tool("store_node", {
             content,
             label: shorten(content.trim(), 80),
-            node_type: kind,
+            node_type: isNote ? "fact" : kind,
             project: everywhere || !project ? EVERYWHERE : project,
             ...(supersedes && { supersedes }),
         });
@@ -42,11 +44,12 @@ export function AddLine({ project, draft = "", onClose }: Props) {
         else onClose();
         const isMoved =
             projectName(stored.project ?? "") !== (stored.project ?? "") && projectName(project) === project;
-        changed(isMoved ? "This repository is not shared, so the line went to your personal memory." : "Line added.");
+        if (isMoved) changed("This project is not shared, so that went to your personal memory.");
+        else changed(isNote ? "Note added." : "Line added.");
     };
     if (nearest) return <Nearest content={content} lines={nearest} replace={(id) => store([id])} onClose={onClose} />;
     return (
-        <FormDialog title="Add a line" submit="Add" onSubmit={add} onClose={onClose}>
+        <FormDialog title={isNote ? "Add a note" : "Add a line"} submit="Add" onSubmit={add} onClose={onClose}>
             <TextField
                 label="Text"
                 hint="One statement."
@@ -56,10 +59,10 @@ export function AddLine({ project, draft = "", onClose }: Props) {
                 required
                 autofocus
             />
-            <SelectField label="Kind" options={KINDS} value={kind} onChange={setKind} />
-            {project && (
+            {!isNote && <SelectField label="Kind" options={KINDS} value={kind} onChange={setKind} />}
+            {!isNote && project && project !== EVERYWHERE && (
                 <Checkbox value={everywhere} onChange={setEverywhere}>
-                    Apply it to every repository
+                    Apply it to every project
                 </Checkbox>
             )}
         </FormDialog>

@@ -1,120 +1,94 @@
-// The page that every agent of a repository reads first, as a document.
-import { useCallback, useRef, useState } from "preact/hooks";
-import { Sections } from "../context/Lines.tsx";
-import { EVERYWHERE, loadPage, toMarkdownUrl } from "../context/load.ts";
-import { ConnectCommands } from "../team/Invitations.tsx";
-import { RenameRepository } from "../team/Repositories.tsx";
-import { useLoad } from "../ui/async.ts";
-import { Icon } from "../ui/Icon.tsx";
-import { Menu } from "../ui/Menu.tsx";
-import { Await } from "../ui/states.tsx";
+// One project, or all of them: who reads it, and a tab for each way to look at it.
+import { useState } from "preact/hooks";
+import type { ManagedProject } from "../api/types.ts";
+import { Contents } from "../browse/Contents.tsx";
+import { Selection } from "../browse/Selection.tsx";
+import { EVERYWHERE } from "../context/load.ts";
+import { SearchBox } from "../explore/SearchBox.tsx";
+import { ProjectSettings } from "../team/ProjectSettings.tsx";
+import { href, pageOf, toPage, type Route } from "../ui/route.ts";
+import { Empty } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
-import { AddLine } from "./AddLine.tsx";
-import { isEndUser, isPersonal, isRepository, partsOf } from "./names.ts";
-import { isAnythingWaiting, Waiting } from "./Waiting.tsx";
+import { AboutMe } from "./AboutMe.tsx";
+import { entryOf, isEndUser, isPersonal, isRepository, isShared, keyOf, partsOf, readersOf } from "./names.ts";
+import { Lock } from "./ProjectLinks.tsx";
+import { Rules } from "./Rules.tsx";
 
-function readersOf(project: string): string {
-    if (isPersonal(project)) return "Only your own agents read this page.";
-    if (isEndUser(project)) return "An application keeps this about one of its end users. No coding agent reads it.";
-    return "Agents read this page at the start of each conversation.";
+const TITLES = { about: "About me", context: "Rules", contents: "Contents" };
+type Tab = keyof typeof TITLES;
+
+/** The last two open Contents at its notes and at its chats. Search results of MCP clients link to them. */
+export const PROJECT_PAGES = ["project", "about", "contents", "context", "memories", "conversations"];
+
+/** The first is the default. */
+function tabsOf(project: string): [Tab, ...Tab[]] {
+    if (!project) return ["contents"];
+    if (isPersonal(project) && !partsOf(project).place) return ["about", "contents", "context"];
+    const startsWithRules = isRepository(project) || isEndUser(project) || project === EVERYWHERE;
+    return startsWithRules ? ["context", "contents"] : ["contents", "context"];
 }
 
-export function Project({ project }: { project: string }) {
-    const { revision, canWrite, team } = useWorkspace();
-    const key = project || EVERYWHERE;
-    const page = useLoad(
-        useCallback(() => loadPage(key), [key]),
-        revision,
-    );
-    const [dialog, setDialog] = useState<"add" | "rename">();
-    const close = () => setDialog(undefined);
-    const { name, place } = partsOf(key);
-    const { data } = page;
-    const download = (href: string) =>
-        Object.assign(document.createElement("a"), { download: "project-page.md", href }).click();
-    const aside = useRef<HTMLElement>(null);
-    const suggestions = data?.others?.filter((line) => line.suggested).length ?? 0;
-    const waiting = suggestions + (data?.failures?.length ?? 0);
-    const isSplit = data && isAnythingWaiting(data);
+function tabOf(page: string, project: string): Tab {
+    if (page === "context") return page;
+    return page === "project" || page === "about" ? tabsOf(project)[0] : "contents";
+}
+
+/** `managed` has the projects that the reader administers, of which they may not read all. */
+export function Project({ route, managed }: { route: Route; managed: ManagedProject[] }) {
+    const { project, projects, team } = useWorkspace();
+    const [isEditing, setEditing] = useState(false);
+    const tabs = tabsOf(project);
+    const tab = tabOf(pageOf(route), project);
+    const readable = entryOf(projects, project);
+    const entry = readable ?? entryOf(managed, project);
+    const isOwnEntry = !!entry && keyOf(entry.name) === keyOf(project);
+    const { name, place } = partsOf(isOwnEntry ? entry.name : project);
+    const isLockedOut = !readable && isOwnEntry && entry.access === "restricted";
+    const hasReaders = !!entry || (!!project && !isShared(project));
     return (
-        <main class={isSplit ? "page wide" : "page"}>
-            <div class="row between">
-                <div>
-                    <h1>
-                        {place && <span class="place">{place}/</span>}
-                        {name}
-                    </h1>
-                    <p class="muted">{readersOf(project)}</p>
-                    {waiting > 0 && (
-                        <button type="button" class="link to-review" onClick={() => aside.current?.scrollIntoView()}>
-                            {waiting} to review
-                        </button>
+        <main class="explore">
+            <div class="scroll">
+                <div class="page wide dense">
+                    <div class="row between">
+                        <div>
+                            <h1>
+                                {place && <span class="place">{place}/</span>}
+                                {name || "All projects"} {entry?.access === "restricted" && <Lock />}
+                            </h1>
+                            {isOwnEntry && entry.description && <p>{entry.description}</p>}
+                            {hasReaders && <p class="muted">{readersOf(project, entry?.access)}</p>}
+                        </div>
+                        <div class="row">
+                            <SearchBox query="" page="search" />
+                            {team && isShared(project) && (
+                                <button type="button" onClick={() => setEditing(true)}>
+                                    Settings
+                                </button>
+                            )}
+                        </div>
+                    </div>
+                    {isLockedOut ? (
+                        <Empty title="You are not a member">You can still change its members under Settings.</Empty>
+                    ) : (
+                        <>
+                            {tabs.length > 1 && (
+                                <div class="tabs" role="group" aria-label="Tabs">
+                                    {tabs.map((id) => (
+                                        <a key={id} href={href(toPage(id, project))} aria-current={id === tab}>
+                                            {TITLES[id]}
+                                        </a>
+                                    ))}
+                                </div>
+                            )}
+                            {tab === "about" && <AboutMe />}
+                            {tab === "context" && <Rules project={project} />}
+                            {tab === "contents" && <Contents route={route} />}
+                        </>
                     )}
                 </div>
-                <div class="row">
-                    {canWrite && (
-                        <button type="button" class="primary" onClick={() => setDialog("add")}>
-                            <Icon name="plus" /> Add a line
-                        </button>
-                    )}
-                    <Menu
-                        label="Actions for this page"
-                        items={[
-                            !!data?.lines.length && {
-                                title: "Export as Markdown",
-                                onSelect: () => download(toMarkdownUrl(project, data)),
-                            },
-                            team &&
-                                isRepository(project) && {
-                                    title: "Record a rename",
-                                    onSelect: () => setDialog("rename"),
-                                },
-                        ]}
-                    />
-                </div>
             </div>
-            <div class={isSplit ? "split" : undefined}>
-                <section class="card stack document" aria-label="Project page">
-                    <Await value={page}>
-                        {(found) => (
-                            <Sections page={found} empty={suggestions ? <StartWithSuggestions /> : <HowToFill />} />
-                        )}
-                    </Await>
-                </section>
-                {isSplit && (
-                    <aside ref={aside} class="stack" aria-label="Waiting for a decision">
-                        <Waiting project={key} page={data} />
-                    </aside>
-                )}
-            </div>
-            {dialog === "add" && <AddLine project={project} onClose={close} />}
-            {dialog === "rename" && <RenameRepository project={project} onClose={close} />}
+            {tab === "contents" && route.memory && <Selection key={route.memory} id={route.memory} />}
+            {isEditing && <ProjectSettings project={project} onClose={() => setEditing(false)} />}
         </main>
-    );
-}
-
-function HowToFill() {
-    return (
-        <>
-            <h2>This page is still empty</h2>
-            <p>Add a rule here, or connect your coding clients and correct them as you work:</p>
-            <ConnectCommands />
-            <p>
-                If you let your client curate when <code>connect</code> asks, it turns corrections, traps and decisions
-                into lines. To start from your existing logs, run <code>waggle import --find-logs</code> and then{" "}
-                <code>waggle curate</code>.
-            </p>
-        </>
-    );
-}
-
-function StartWithSuggestions() {
-    return (
-        <div>
-            <h2>Start with the suggestions</h2>
-            <p>
-                People have said them in conversations. Confirm those that are lasting rules, and agents read them here.
-            </p>
-        </div>
     );
 }

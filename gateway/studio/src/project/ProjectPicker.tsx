@@ -2,14 +2,13 @@ import { useState } from "preact/hooks";
 import { EVERYWHERE } from "../context/load.ts";
 import { Dialog } from "../ui/Dialog.tsx";
 import { projectName } from "../ui/format.ts";
-import { navigate } from "../ui/route.ts";
-import { useShortcut } from "../ui/shortcut.ts";
-import { isEndUser, isPersonal, isRepository, partsOf } from "./names.ts";
+import { navigate, toPage } from "../ui/route.ts";
+import { distinct, isEndUser, isPersonal, isRepository, isShared, partsOf } from "./names.ts";
 
 const SHOWN_PER_GROUP = 30;
 const PURPOSES: Record<string, string> = {
     "": "Search and browse everything",
-    [EVERYWHERE]: "The rules that hold in each of them",
+    [EVERYWHERE]: "The notes that hold in every project",
 };
 
 interface Props {
@@ -18,9 +17,9 @@ interface Props {
     projects: string[];
 }
 
+/** Narrows the page to one project. */
 export function ProjectPicker({ chosen, projects }: Props) {
     const [isOpen, setOpen] = useState(false);
-    useShortcut("p", () => setOpen(true));
     const name = partsOf(chosen).name || "All projects";
     return (
         <>
@@ -29,7 +28,6 @@ export function ProjectPicker({ chosen, projects }: Props) {
                 class="picker"
                 aria-label={`Project: ${name}`}
                 aria-haspopup="dialog"
-                aria-keyshortcuts="p"
                 title={projectName(chosen)}
                 onClick={() => setOpen(true)}
             >
@@ -48,16 +46,18 @@ function moveFocus(event: KeyboardEvent & { currentTarget: HTMLElement }): void 
     stops[stops.findIndex((stop) => stop === document.activeElement) + step]?.focus();
 }
 
-function Choices({ chosen, projects, onClose }: Props & { onClose: () => void }) {
+/** With `opens`, a choice leads to the project's own view. */
+export function Choices({ chosen, projects, opens, onClose }: Props & { opens?: boolean; onClose: () => void }) {
     const [text, setText] = useState("");
     const typed = text.trim();
     const has = (name: string) => name.toLowerCase().includes(typed.toLowerCase());
     const titleOf = (project: string) => partsOf(project).name || "All projects";
-    const matching = [...new Set(["", chosen, ...projects])]
+    const matching = distinct(["", ...projects, chosen])
         .filter((project) => has(titleOf(project)) || has(projectName(project)))
         .toSorted((a, b) => Number(has(titleOf(b))) - Number(has(titleOf(a))));
     const groups = Object.entries({
         Everything: matching.filter((project) => !project || project === EVERYWHERE),
+        Projects: matching.filter((project) => isShared(project) && !isRepository(project)),
         Repositories: matching.filter(isRepository),
         "Only you": matching.filter(isPersonal),
         "End users": matching.filter((project) => isEndUser(project) && !isPersonal(project)),
@@ -65,7 +65,7 @@ function Choices({ chosen, projects, onClose }: Props & { onClose: () => void })
         "Not listed": typed && !matching.length ? [typed] : [],
     }).filter(([, members]) => members.length);
     const choose = (project = "") => {
-        navigate({ project, memory: "", link: "", session: "", turn: "" });
+        navigate(opens ? toPage("project", project) : { project, memory: "", link: "", session: "", turn: "" });
         onClose();
     };
     return (
@@ -80,7 +80,7 @@ function Choices({ chosen, projects, onClose }: Props & { onClose: () => void })
             >
                 <input
                     aria-label="Find a project"
-                    placeholder="Find a repository by name"
+                    placeholder="Find a project by name"
                     value={text}
                     onInput={(event) => setText(event.currentTarget.value)}
                     autofocus

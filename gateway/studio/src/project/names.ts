@@ -1,22 +1,65 @@
 // What a project's key says about it.
-import { PAGE_BUDGET, tool } from "../api/client.ts";
+import { PAGE_BUDGET, request, tool } from "../api/client.ts";
+import type { Schemas } from "../api/types.ts";
 import { EVERYWHERE } from "../context/load.ts";
 import { fetchPages } from "../ui/async.ts";
 import { projectName } from "../ui/format.ts";
+import { useWorkspace } from "../workspace.ts";
 
 /** An application keeps each of its end users in `PROJECT/users/ID`. */
 export const isEndUser = (project: string) => /.\/users\/[^/]+$/.test(project);
 
 export const isPersonal = (project: string) => projectName(project) !== project;
 
-export const isRepository = (project: string) =>
+export const isShared = (project: string) =>
     !!project && project !== EVERYWHERE && !isPersonal(project) && !isEndUser(project);
+
+/** A repository is named by its address, which has a host and a path. */
+export const isRepository = (project: string) => isShared(project) && /^[^/\s]+\/./.test(project);
 
 /** `github.com/acme/api` is called `api`, and the rest says where it is. */
 export function partsOf(project: string): { name: string; place: string } {
-    const full = project === EVERYWHERE ? "Every repository" : projectName(project);
+    const full = project === EVERYWHERE ? "Everybody" : projectName(project);
     const at = full.lastIndexOf("/");
     return { name: full.slice(at + 1) || full, place: full.slice(0, Math.max(at, 0)) };
+}
+
+/** Names that differ only in their case are one project. */
+export const keyOf = (project: string) => project.normalize("NFKC").trim().toLowerCase();
+
+export function distinct(projects: string[]): string[] {
+    const byKey = new Map<string, string>();
+    for (const project of projects) if (!byKey.has(keyOf(project))) byKey.set(keyOf(project), project);
+    return [...byKey.values()];
+}
+
+/** The entry with this name, or else the nearest one above it. */
+export function entryOf<T extends { name: string }>(entries: T[], project: string): T | undefined {
+    const pathOf = ({ name }: T) => keyOf(name).replace(/\/\*$/, "");
+    const above = entries.filter((entry) => `${keyOf(project)}/`.startsWith(`${pathOf(entry)}/`));
+    return above.toSorted((a, b) => pathOf(b).length - pathOf(a).length)[0];
+}
+
+/** A read of `EVERYWHERE` returns every project's records, of which only those without a project are everybody's. */
+export const heldBy = <T extends { project?: string }>(project: string, read: T[]) =>
+    project === EVERYWHERE ? read.filter((record) => !record.project) : read;
+
+export const loadOwnProjects = async () => (await request<Schemas["OwnProjects"]>("GET", "api/me/projects")).projects;
+
+/** Whether to offer changes in a project. The server decides on each. */
+export function useMayWrite(): (project?: string) => boolean {
+    const { canWrite, projects } = useWorkspace();
+    return (project = "") => canWrite && (entryOf(projects, project)?.may_write ?? true);
+}
+
+export function readersOf(project: string, access?: string): string {
+    if (isPersonal(project)) return "Only you and your assistants can read this.";
+    if (isEndUser(project)) return "An application keeps this about one of its end users. No coding agent reads it.";
+    if (project === EVERYWHERE) return "Everybody’s agents read this, in every project.";
+    if (access === "restricted") return "Only members can read this.";
+    return access === "read_only"
+        ? "Everybody can read this, and members can change it."
+        : "Everybody can read and change this.";
 }
 
 /** Further projects are found by their whole name. */

@@ -28,7 +28,7 @@ export function Search({ query }: { query: string }) {
         <main class="page dense">
             <h1 class="visually-hidden">Search</h1>
             <div class="row">
-                <SearchBox query={query} page="search" />
+                <SearchBox query={query} page="search" autofocus />
                 <Menu
                     label="Actions for all memory"
                     items={[
@@ -49,7 +49,7 @@ export function Search({ query }: { query: string }) {
                     }
                 </Await>
             ) : (
-                <Empty title="Search your team’s notes and conversations">
+                <Empty title="Search notes, documents and chats">
                     Each match shows who said it, when, and what came of it.
                 </Empty>
             )}

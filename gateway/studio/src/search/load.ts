@@ -29,7 +29,15 @@ export async function search(project: string, query: string) {
     const ranking = new Set(pages.flatMap((page) => page.fusion_hits ?? []).map(({ id }) => id));
     const matches = [...ranking].flatMap((id): Match[] => {
         const memory = memories.find((node) => node.id === id);
-        if (memory) return [{ id, memory, by: speakerOf(memory), at: memory.stated_at ?? memory.updated_at }];
+        if (memory)
+            return [
+                {
+                    id,
+                    memory,
+                    by: memory.source ? "Document" : speakerOf(memory),
+                    at: memory.stated_at ?? memory.updated_at,
+                },
+            ];
         const turn = turns.find((hit) => hit.turn_id === id && !hit.context);
         const prompt = turn && turns.find((hit) => hit.context && isPromptOf(turn, hit));
         return turn ? [{ id, turn, prompt, by: speakerOf(turn), at: turn.observed_at }] : [];

@@ -1,17 +1,20 @@
 // One result: a note, or a conversation with its matching turns.
 import { useCallback, useState } from "preact/hooks";
-import { memoryPath, request } from "../api/client.ts";
 import type { Turn, TurnHit } from "../api/types.ts";
+import { NoteMenu } from "../browse/NoteMenu.tsx";
+import { EVERYWHERE } from "../context/load.ts";
 import { loadTurns } from "../conversations/turns.ts";
+import { bodyOf } from "../documents/sections.ts";
 import { deleteTurn, EFFECTS } from "../inspector/DeleteTurns.tsx";
+import { useMayWrite } from "../project/names.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
 import { useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
 import { MemoryBadges } from "../ui/badges.tsx";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { count, projectName, shorten } from "../ui/format.ts";
-import { Menu } from "../ui/Menu.tsx";
-import { href, navigate, toConversation, toMemory } from "../ui/route.ts";
+import { Menu, type MenuItem } from "../ui/Menu.tsx";
+import { href, navigate, toConversation, toDocument, toMemory } from "../ui/route.ts";
 import { Await } from "../ui/states.tsx";
 import { Age } from "../ui/Age.tsx";
 import { useWorkspace } from "../workspace.ts";
@@ -48,18 +51,25 @@ export function Result({ group, ...props }: Props & { group: Group }) {
     const [isWhole, setWhole] = useState(false);
     const turn = "turn" in best ? best.turn : undefined;
     const { project } = "turn" in best ? best.turn : best.memory;
+    const section = "memory" in best && best.memory.source ? best.memory : undefined;
     const shown = (isWhole ? group : group.slice(0, TURNS_SHOWN)).toSorted((a, b) => indexOf(a) - indexOf(b));
     return (
         <li class="match">
             <div class="row between">
                 <span class="badges">
-                    <strong>{best.by}</strong>
-                    <Age time={best.at} />
-                    {project !== scope && <span>{project ? projectName(project) : "every repository"}</span>}
-                    {"memory" in best && <MemoryBadges memory={best.memory} withProject={false} />}
+                    <strong>{section?.label ?? best.by}</strong>
+                    {!section?.undated && <Age time={best.at} />}
+                    {project !== scope && <span>{project ? projectName(project) : "Everybody"}</span>}
+                    {"memory" in best && !section && <MemoryBadges memory={best.memory} withProject={false} />}
+                    {section?.page_status && <span class="badge">{section.page_status}</span>}
                 </span>
                 {turn?.session_id && <a href={href(toTurn(turn))}>Open conversation</a>}
-                {!turn && <a href={href({ ...toMemory(best.id), q: "" })}>Evidence and history</a>}
+                {section && (
+                    <a href={href(toDocument(project || EVERYWHERE, section.source ?? "", section.label))}>
+                        Open document
+                    </a>
+                )}
+                {!turn && !section && <a href={href({ ...toMemory(best.id), q: "" })}>Evidence and history</a>}
             </div>
             {shown.flatMap(withPrompt).map((match) => (
                 <Passage key={match.id} match={match} {...props} />
@@ -77,26 +87,46 @@ export function Result({ group, ...props }: Props & { group: Group }) {
 const ROLES: Record<string, string> = { user: "Person", assistant: "Agent" };
 
 function Passage({ match, matcher, onErase }: Props & { match: Match }) {
-    const { canWrite, changed } = useWorkspace();
-    const [isDeleting, setDeleting] = useState(false);
-    const turn = "turn" in match ? match.turn : undefined;
-    const { project } = "turn" in match ? match.turn : match.memory;
     const text = "turn" in match ? (match.turn.text ?? "") : match.memory.content;
+    const erase = onErase && { title: "Erase", danger: true, onSelect: () => onErase(text) };
+    return (
+        <div class="said">
+            {"turn" in match && (
+                <small>{match.turn.role === "user" ? match.by : (ROLES[match.turn.role] ?? "Program")}</small>
+            )}
+            <Excerpt text={"memory" in match && match.memory.source ? bodyOf(match.memory) : text} matcher={matcher} />
+            {"turn" in match ? (
+                <TurnMenu turn={match.turn} erase={erase} />
+            ) : (
+                <NoteMenu
+                    id={match.id}
+                    project={match.memory.project}
+                    text={text}
+                    isSection={!!match.memory.source}
+                    more={[erase]}
+                />
+            )}
+        </div>
+    );
+}
+
+function TurnMenu({ turn, erase }: { turn: TurnHit; erase?: MenuItem }) {
+    const { changed } = useWorkspace();
+    const mayWrite = useMayWrite()(turn.project);
+    const [isDeleting, setDeleting] = useState(false);
     const remove = async () => {
-        await (turn ? deleteTurn(match.id) : request("DELETE", memoryPath(match.id)));
+        await deleteTurn(turn.turn_id);
         setDeleting(false);
         changed("Deleted.");
     };
     return (
-        <div class="said">
-            {turn && <small>{turn.role === "user" ? match.by : (ROLES[turn.role] ?? "Program")}</small>}
-            <Excerpt text={text} matcher={matcher} />
+        <>
             <Menu
                 label="Actions for this match"
                 items={[
-                    turn?.session_id && { title: "Open at this turn", onSelect: () => navigate(toTurn(turn)) },
-                    canWrite && { title: "Delete", danger: true, onSelect: () => setDeleting(true) },
-                    onErase && { title: "Erase", danger: true, onSelect: () => onErase(text) },
+                    turn.session_id && { title: "Open at this turn", onSelect: () => navigate(toTurn(turn)) },
+                    mayWrite && { title: "Delete", danger: true, onSelect: () => setDeleting(true) },
+                    erase,
                 ]}
             />
             {isDeleting && (
@@ -107,12 +137,12 @@ function Passage({ match, matcher, onErase }: Props & { match: Match }) {
                     onSubmit={remove}
                     onClose={() => setDeleting(false)}
                 >
-                    <p class="turn text">{shorten(text, 200)}</p>
-                    <p>{turn ? EFFECTS.turn : "The note is deleted. The conversation that it came from remains."}</p>
-                    <UndoNote projects={[project]} />
+                    <p class="turn text">{shorten(turn.text ?? "", 200)}</p>
+                    <p>{EFFECTS.turn}</p>
+                    <UndoNote projects={[turn.project]} />
                 </FormDialog>
             )}
-        </div>
+        </>
     );
 }
 

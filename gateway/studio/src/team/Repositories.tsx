@@ -17,9 +17,9 @@ import {
 export function RepositoriesField(props: { value: string; onChange: (value: string) => void; required?: boolean }) {
     return (
         <TextField
-            label="Shared repositories and projects"
-            placeholder={"github.com/acme/*\nsales: Prices, accounts and deals\nhandbook: How we work"}
-            hint="One on each line: a repository, or a project such as sales. After a colon, tell agents what belongs there. Everybody in the team can read these. Anything else stays personal."
+            label="Projects"
+            placeholder={"sales: Prices, accounts and deals\nhandbook: How we work\ngithub.com/acme/*"}
+            hint="One on each line: a name such as sales, or a repository. After a colon, tell agents what belongs there. What people store anywhere else stays personal."
             rows={3}
             {...props}
         />
@@ -34,10 +34,10 @@ export function EditRepositories({ team, onClose }: { team: Team; onClose: () =>
     const save = async () => {
         await saveRepositories({ ...entriesOf(text), aliases: splitLines(aliases) });
         onClose();
-        changed("Saved the repositories. What is already stored stays where it is.");
+        changed("Saved the projects. What is already stored stays where it is.");
     };
     return (
-        <FormDialog title="Repositories" submit="Save" onSubmit={save} onClose={onClose}>
+        <FormDialog title="List of projects" submit="Save" onSubmit={save} onClose={onClose}>
             <RepositoriesField value={text} onChange={setText} />
             <TextField
                 label="Renamed repositories"

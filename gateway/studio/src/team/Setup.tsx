@@ -1,14 +1,18 @@
 // The first administrator's one page.
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import { patiently, request } from "../api/client.ts";
 import type { PersonName } from "../api/types.ts";
 import { loadPeople, personPath } from "../people/load.ts";
 import { useAction, useLoad } from "../ui/async.ts";
 import { SelectField, TextField } from "../ui/fields.tsx";
+import { href, toPage } from "../ui/route.ts";
 import { ErrorNotice } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
-import { entriesOf, invite, setAdministrator, splitLines, useSaveRepositories, type Invited } from "./api.ts";
-import { ConnectCommands, Links } from "./Invitations.tsx";
+import { AccessFields, type Option } from "./AccessFields.tsx";
+import { entriesOf, invite, setAdministrator, useSaveRepositories, type Invited } from "./api.ts";
+import { Links } from "./Invitations.tsx";
+import { check, inviteAll, INVITEES_HINT, inviteesOf } from "./invitees.ts";
+import { changeMembers, groupId, type Sharing } from "./projects.ts";
 import { RepositoriesField } from "./Repositories.tsx";
 
 /** The name that `waggle standalone` gives them. */
@@ -87,13 +91,31 @@ export function Setup({ own }: { own: PersonName }) {
     const [isDone, setDone] = useState(false);
     const action = useAction();
     const saveRepositories = useSaveRepositories();
+    const done = useRef<Invited[]>([]);
+    const [chosen, setChosen] = useState(new Map<string, Sharing>());
+    const projects = (entriesOf(repositories).repositories ?? []).filter((project) => project !== "*");
+    const sharingOf = (project: string): Sharing => chosen.get(project) ?? { access: "open", members: [own.id] };
+    const invitees = inviteesOf(colleagues);
+    const groups = new Map(invitees.flatMap((invitee) => invitee.groups).map((group) => [groupId(group), group]));
+    // Colleagues have no IDs yet, and the server also finds a member by name.
+    const candidates: Option[] = [
+        { id: own.id, name: name || "You" },
+        ...[...groups].map(([id, group]) => ({ id, name: group, note: "group" })),
+        ...invitees.map((invitee) => ({ id: invitee.name, name: invitee.name })),
+    ];
     const save = async () => {
+        check(invitees, [name]);
+        const limited = projects.filter((project) => sharingOf(project).access !== "open");
+        const membersOf = (project: string) =>
+            sharingOf(project).members.filter((id) => candidates.some((one) => one.id === id));
+        const empty = limited.find((project) => !membersOf(project).length);
+        if (empty) throw new Error(`Choose at least one member of ${empty}.`);
         await saveRepositories(entriesOf(repositories));
         await request("PATCH", personPath(own.id), { body: { name } });
-        // After a failure, a second attempt invites only the others.
-        for (const colleague of splitLines(colleagues).filter((one) => !invited.some((done) => done.name === one))) {
-            const created = await invite(colleague);
-            setInvited((earlier) => [...earlier, created]);
+        await inviteAll(invitees, done.current, setInvited);
+        for (const project of limited) {
+            const everybody_reads = sharingOf(project).access === "read_only";
+            await patiently(() => changeMembers({ name: project, members: membersOf(project), everybody_reads }));
         }
         setDone(true);
         changed("Your team is set up.");
@@ -113,11 +135,23 @@ export function Setup({ own }: { own: PersonName }) {
                     <RepositoriesField value={repositories} onChange={setText} required />
                     <TextField
                         label="Colleagues"
-                        hint="One name on each line. You can invite more under People."
+                        hint={`${INVITEES_HINT} You can invite more under People.`}
                         rows={3}
                         value={colleagues}
                         onChange={setColleagues}
                     />
+                    <div class="columns">
+                        {projects.map((project) => (
+                            <div key={project} class="stack">
+                                <AccessFields
+                                    project={project}
+                                    value={sharingOf(project)}
+                                    candidates={candidates}
+                                    onChange={(sharing) => setChosen(new Map(chosen).set(project, sharing))}
+                                />
+                            </div>
+                        ))}
+                    </div>
                     <ErrorNotice error={action.error} />
                     <div class="row end">
                         <button class="primary" aria-disabled={action.busy}>
@@ -133,10 +167,9 @@ export function Setup({ own }: { own: PersonName }) {
                 </section>
             )}
             {isDone && (
-                <section class="card stack">
-                    <h2>Connect your own coding clients</h2>
-                    <ConnectCommands />
-                </section>
+                <p>
+                    When you have copied the links, <a href={href(toPage("home"))}>connect your own app</a>.
+                </p>
             )}
         </main>
     );

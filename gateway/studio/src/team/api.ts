@@ -1,6 +1,6 @@
 // What a tenant's administrator changes from a laptop.
 import { useRef } from "preact/hooks";
-import { BASE, hasStatus, request } from "../api/client.ts";
+import { BASE, hasStatus, request, withinRateLimit } from "../api/client.ts";
 import type { Schemas, Sites, Team } from "../api/types.ts";
 
 export const GATEWAY_URL = BASE.href.replace(/\/$/, "");
@@ -80,12 +80,15 @@ export const setAdministrator = (id: string, isOne: boolean) =>
 
 export interface Invited {
     name: string;
+    keyId: string;
     link: string;
 }
 
 /** Without `person`, it adds one. */
 export async function invite(name: string, person?: string): Promise<Invited> {
     const body = { name, person, expires_in_days: 0 };
-    const { invitation } = await request<Schemas["Invitation"]>("POST", "api/admin/invitations", { body });
-    return { name, link: `${GATEWAY_URL}/studio/#invitation=${invitation}` };
+    const created = await withinRateLimit(() =>
+        request<Schemas["Invitation"]>("POST", "api/admin/invitations", { body }),
+    );
+    return { name, keyId: created.key_id, link: `${GATEWAY_URL}/studio/#invitation=${created.invitation}` };
 }

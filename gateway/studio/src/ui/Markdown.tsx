@@ -67,6 +67,9 @@ function element(token: MarkedToken, depth: number, matcher?: RegExp): Component
         case "text":
             return token.tokens ? inner(token) : highlight(token.text, matcher);
         case "link":
+            // A document's links to its neighbours have no address here, but its sentences must stay readable.
+            if (/^(mailto:|[^:]*$)/i.test(token.href) && token.text)
+                return <span title={token.href}>{inner(token)}</span>;
             if (!/^https?:\/\//i.test(token.href)) return token.raw;
             return (
                 <a href={token.href} title={token.href} target="_blank" rel="noopener noreferrer">

@@ -3,23 +3,31 @@ import { useAction } from "./async.ts";
 import { Dialog } from "./Dialog.tsx";
 import { ErrorNotice } from "./states.tsx";
 
-/** A text to pass on, with a button that copies it. Browsers offer the clipboard only on HTTPS and on loopback. */
-export function Copyable({ text }: { text: string }) {
+/** Browsers offer the clipboard only on HTTPS and on loopback. */
+export function CopyButton({ text, title = "Copy" }: { text: string; title?: string }) {
     const [copied, setCopied] = useState<string>();
     const action = useAction();
     const copy = async () => {
         await navigator.clipboard.writeText(text);
         setCopied(text);
     };
+    if (!isSecureContext) return null;
+    return (
+        <>
+            <button type="button" onClick={() => action.run(copy)}>
+                {copied === text ? "Copied" : title}
+            </button>
+            <ErrorNotice error={action.error} />
+        </>
+    );
+}
+
+/** A text to pass on, with a button that copies it. */
+export function Copyable({ text }: { text: string }) {
     return (
         <div class="copyable">
             <code class="secret">{text}</code>
-            {isSecureContext && (
-                <button type="button" onClick={() => action.run(copy)}>
-                    {copied === text ? "Copied" : "Copy"}
-                </button>
-            )}
-            <ErrorNotice error={action.error} />
+            <CopyButton text={text} />
         </div>
     );
 }

@@ -1,8 +1,10 @@
+// The frame of every page: a sidebar, which a narrow screen opens with a button.
 import type { ComponentChildren } from "preact";
-import { useEffect, useRef } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { capitalize } from "./format.ts";
-import { IconButton } from "./Icon.tsx";
-import { href } from "./route.ts";
+import { Icon, IconButton } from "./Icon.tsx";
+import { href, toPage } from "./route.ts";
+import { useShortcut } from "./shortcut.ts";
 import { toggleTheme } from "./theme.ts";
 
 interface Page {
@@ -12,73 +14,93 @@ interface Page {
 }
 
 interface Props {
-    /** The first page is the default. */
     pages: Page[];
-    /** Those in the menu. */
+    /** These follow `projects`. */
     more?: Page[];
     page: string;
+    projects?: ComponentChildren;
+    /** Who is signed in. */
+    account?: ComponentChildren;
+    /** Stands above the page. */
     controls?: ComponentChildren;
     warnings?: string[];
     signOut: () => void;
     children: ComponentChildren;
 }
 
-export function Shell({ pages, more = [], page, controls, warnings, signOut, children }: Props) {
-    const menu = useRef<HTMLDetailsElement>(null);
+function skipToPage(): void {
+    const main = document.querySelector("main");
+    main?.setAttribute("tabindex", "-1");
+    main?.focus();
+}
+
+export function Shell({ pages, more = [], page, projects, account, controls, warnings, signOut, children }: Props) {
+    const [isOpen, setOpen] = useState(false);
+    const opener = useRef<HTMLButtonElement>(null);
+    const close = () => {
+        setOpen(false);
+        opener.current?.focus();
+    };
+    useShortcut("Escape", isOpen && close);
     useEffect(() => {
-        const close = (event: Event) => {
-            const stays =
-                event instanceof KeyboardEvent
-                    ? event.key !== "Escape"
-                    : event.target instanceof Element && event.target.closest("nav summary");
-            if (!stays) menu.current?.removeAttribute("open");
-        };
-        addEventListener("click", close);
-        addEventListener("keydown", close);
-        return () => {
-            removeEventListener("click", close);
-            removeEventListener("keydown", close);
-        };
+        const follow = () => setOpen(false);
+        addEventListener("hashchange", follow);
+        return () => removeEventListener("hashchange", follow);
     }, []);
     const link = ({ id, title, count }: Page) => (
-        <a key={id} href={href({ page: id })} aria-current={id === page ? "page" : undefined}>
+        <a key={id} href={href(toPage(id))} aria-current={id === page ? "page" : undefined}>
             {title}
             {count ? <span class="count">{count}</span> : null}
         </a>
     );
-    const waiting = more.reduce((sum, { count = 0 }) => sum + count, 0);
     return (
-        <div class="shell">
-            <header>
-                <span class="brand">
-                    <img src="icon.svg" alt="" width={24} height={24} />
-                    <span>Graph Studio</span>
-                </span>
-                <nav aria-label="Pages">
-                    {pages.map(link)}
-                    {more.length > 0 && (
-                        <details class="menu" ref={menu}>
-                            <summary aria-current={more.some(({ id }) => id === page)}>
-                                More{waiting ? <span class="count">{waiting}</span> : null}
-                            </summary>
-                            <div class="card">{more.map(link)}</div>
-                        </details>
-                    )}
-                </nav>
-                <div class="row">
-                    {controls}
-                    <IconButton icon="theme" label="Switch theme" onClick={toggleTheme} />
-                    <button type="button" class="quiet" onClick={signOut}>
-                        Sign out
+        <div class="shell" data-open={isOpen}>
+            <button type="button" class="skip" onClick={skipToPage}>
+                Skip to the page
+            </button>
+            <header class="sidebar">
+                <div class="row between">
+                    <span class="brand">
+                        <img src="icon.svg" alt="" width={24} height={24} />
+                        Graph Studio
+                    </span>
+                    <button
+                        ref={opener}
+                        type="button"
+                        class="quiet opener"
+                        aria-expanded={isOpen}
+                        onClick={() => setOpen(!isOpen)}
+                    >
+                        <Icon name={isOpen ? "close" : "menu"} /> Menu
                     </button>
                 </div>
+                <nav
+                    aria-label="Pages"
+                    onClick={({ target }) => target instanceof Element && target.closest("a") && setOpen(false)}
+                >
+                    <div>{pages.map(link)}</div>
+                    {projects}
+                    <div>{more.map(link)}</div>
+                </nav>
+                <div class="account">
+                    <div class="row">{account}</div>
+                    <div class="row between">
+                        <button type="button" class="quiet" onClick={signOut}>
+                            Sign out
+                        </button>
+                        <IconButton icon="theme" label="Switch theme" onClick={toggleTheme} />
+                    </div>
+                </div>
+            </header>
+            <div class="content">
                 {warnings?.map((warning) => (
                     <p key={warning} class="notice" role="note">
                         {capitalize(warning)}
                     </p>
                 ))}
-            </header>
-            {children}
+                {controls && <div class="row controls">{controls}</div>}
+                {children}
+            </div>
         </div>
     );
 }

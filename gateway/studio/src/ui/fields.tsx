@@ -55,13 +55,15 @@ export function TextField({ label, hint, type = "text", rows, suggestions, onCha
     );
 }
 
-export function SelectField<T extends string>(props: Field<T> & { options: Record<T, string> }) {
+export function SelectField<T extends string>(props: Field<T> & { options: Record<T, string> | Map<T, string> }) {
     const id = useId();
+    // An object would put names that are numbers first.
+    const options = props.options instanceof Map ? [...props.options] : Object.entries<string>(props.options);
     return (
         <div class="field">
             <label for={id}>{props.label}</label>
             <select id={id} value={props.value} onChange={(event) => props.onChange(event.currentTarget.value as T)}>
-                {Object.entries<string>(props.options).map(([value, text]) => (
+                {options.map(([value, text]) => (
                     <option key={value} value={value}>
                         {text}
                     </option>

@@ -1,9 +1,10 @@
 // The view is kept in the URL fragment, so that links and the Back button work and searches stay out of access logs.
 import { useEffect, useState } from "preact/hooks";
 
-export type Route = Partial<
-    Record<"page" | "project" | "person" | "q" | "memory" | "link" | "session" | "of" | "turn", string>
->;
+/** What is open within a page. */
+const DETAILS = ["person", "q", "memory", "link", "session", "of", "turn", "show", "source", "document"] as const;
+
+export type Route = Partial<Record<"page" | "project" | (typeof DETAILS)[number], string>>;
 
 const currentRoute = (): Route => Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
 
@@ -18,12 +19,28 @@ export function navigate(changes: Route): void {
 }
 
 /** Without a page, a search or a link opens the graph, and a memory the list. */
-export const pageOf = ({ page, q, link, memory }: Route) =>
-    page ?? ((q ?? link) ? "graph" : memory ? "memories" : "project");
+export function pageOf({ page, q, link, memory, project }: Route): string {
+    if (page) return page;
+    if (q ?? link) return "graph";
+    if (memory) return "memories";
+    return project ? "project" : "home";
+}
 
-/** The list and the graph both have an inspector. */
+/** A page with nothing open in it. */
+export function toPage(page: string, project = ""): Route {
+    return { ...Object.fromEntries(DETAILS.map((name) => [name, ""])), page, project };
+}
+
+/** A project's contents and the graph both have an inspector. */
 export function toMemory(id?: string): Route {
-    return { page: pageOf(currentRoute()) === "graph" ? "graph" : "memories", memory: id, link: "" };
+    const page = pageOf(currentRoute());
+    const list = page === "project" || page === "contents" ? "contents" : "memories";
+    return { page: page === "graph" ? page : list, memory: id, link: "" };
+}
+
+/** `label` is the page's path, or the label of one of its sections. */
+export function toDocument(project: string, source: string, label: string): Route {
+    return { ...toPage("contents", project), show: "documents", source, document: label };
 }
 export const toLink = (id: string): Route => ({ page: "graph", memory: "", link: id });
 export const toAuthor = (person: string): Route => ({ page: "memories", person, project: "", memory: "", link: "" });

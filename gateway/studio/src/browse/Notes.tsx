@@ -1,14 +1,16 @@
-// The main view: every memory of a project, a page at a time, filtered and sorted by the server.
+// The notes of a project, a page at a time, filtered and sorted by the server.
 import { useCallback, useState } from "preact/hooks";
 import { request } from "../api/client.ts";
 import type { FullMemory, GraphPage, MemoryType } from "../api/types.ts";
+import { EVERYWHERE } from "../context/load.ts";
 import { TypeChips } from "../explore/filters.tsx";
-import { SearchBox } from "../explore/SearchBox.tsx";
 import { CreateMemory } from "../inspector/CreateMemory.tsx";
 import { AuthorFilter } from "../people/AuthorFilter.tsx";
+import { AddLine } from "../project/AddLine.tsx";
+import { heldBy, useMayWrite } from "../project/names.ts";
 import { useLoad } from "../ui/async.ts";
 import { Checkbox } from "../ui/fields.tsx";
-import { countMemories } from "../ui/format.ts";
+import { count } from "../ui/format.ts";
 import { Icon } from "../ui/Icon.tsx";
 import { Pager } from "../ui/Pager.tsx";
 import { useShortcut } from "../ui/shortcut.ts";
@@ -16,9 +18,11 @@ import { Await, Empty } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { BulkDialog, type BulkAction } from "./BulkDialog.tsx";
 import { MemoryTable } from "./MemoryTable.tsx";
-import { Selection } from "./Selection.tsx";
+import { Part, ShowAll, type Preview } from "./Part.tsx";
 
 const PAGE_SIZE = 100;
+/** Everybody's notes are picked from those of all projects. */
+const SIFTED_PAGES_MAX = 10;
 
 interface Query {
     types: MemoryType[];
@@ -26,30 +30,27 @@ interface Query {
     newestFirst: boolean;
 }
 
-export function Memories({ selected, total }: { selected?: string; total?: number }) {
-    const { canWrite, authorFilter } = useWorkspace();
-    const [query, setQuery] = useState<Query>({ types: [], closed: false, newestFirst: true });
+const NEWEST: Query = { types: [], closed: false, newestFirst: true };
+
+/** `opened` is the note in the inspector. */
+export function Notes({ opened, preview }: { opened?: string; preview?: Preview }) {
+    const { project, authorFilter } = useWorkspace();
+    const mayWrite = useMayWrite()(project);
+    const [query, setQuery] = useState(NEWEST);
     const [creating, setCreating] = useState(false);
-    useShortcut("n", canWrite && (() => setCreating(true)));
+    const close = () => setCreating(false);
+    useShortcut("n", mayWrite && (() => setCreating(true)));
+    const add = mayWrite && (
+        <button type="button" onClick={() => setCreating(true)}>
+            <Icon name="plus" /> Add a note
+        </button>
+    );
     return (
-        <main class="explore">
-            <div class="scroll">
-                <div class="page wide dense">
-                    <div class="row">
-                        <h1>Memories</h1>
-                        <span class="muted">{total !== undefined && !authorFilter && countMemories(total)}</span>
-                        <SearchBox query="" />
-                        {canWrite && (
-                            <button
-                                type="button"
-                                class="primary"
-                                aria-label="New memory"
-                                onClick={() => setCreating(true)}
-                            >
-                                <Icon name="plus" /> New
-                            </button>
-                        )}
-                    </div>
+        <Part title="Notes" actions={add}>
+            {preview ? (
+                <Newest opened={opened} preview={preview} />
+            ) : (
+                <>
                     <div class="row between">
                         <TypeChips types={query.types} onChange={(types) => setQuery({ ...query, types })} />
                         <div class="row">
@@ -68,12 +69,32 @@ export function Memories({ selected, total }: { selected?: string; total?: numbe
                             </select>
                         </div>
                     </div>
-                    <Pages key={JSON.stringify([query, authorFilter])} query={query} opened={selected} />
-                </div>
-            </div>
-            {selected && <Selection key={selected} id={selected} />}
-            {creating && <CreateMemory onClose={() => setCreating(false)} />}
-        </main>
+                    <Pages key={JSON.stringify([query, authorFilter])} query={query} opened={opened} />
+                </>
+            )}
+            {creating &&
+                (project ? <AddLine project={project} isNote onClose={close} /> : <CreateMemory onClose={close} />)}
+        </Part>
+    );
+}
+
+function NoNotes() {
+    return <p class="muted">There are no notes yet. Ask your assistant to remember something, or add one here.</p>;
+}
+
+function Newest({ opened, preview }: { opened?: string; preview: Preview }) {
+    const { project, authorFilter, revision } = useWorkspace();
+    const load = useCallback(() => loadPage(project, authorFilter, NEWEST), [project, authorFilter]);
+    return (
+        <Await value={useLoad(load, revision)}>
+            {({ memories, cursor }) => (
+                <>
+                    {memories.length > 0 && <MemoryTable memories={memories.slice(0, preview.limit)} opened={opened} />}
+                    {(memories.length > preview.limit || cursor) && <ShowAll preview={preview}>notes</ShowAll>}
+                    {!memories.length && !cursor && <NoNotes />}
+                </>
+            )}
+        </Await>
     );
 }
 
@@ -83,14 +104,24 @@ async function loadPage(project: string, person: string, { types, closed, newest
         person,
         node_type: types.join(),
         include_invalidated: closed,
+        without_documents: true,
         order: newestFirst ? "newest" : "oldest",
     };
-    const page = await request<GraphPage>("GET", "api/graph/nodes", { query: { ...filter, limit: PAGE_SIZE, cursor } });
-    return { memories: page.nodes, cursor: page.next_cursor };
+    const memories: FullMemory[] = [];
+    for (let left = project === EVERYWHERE ? SIFTED_PAGES_MAX : 1; left > 0; left--) {
+        const page = await request<GraphPage>("GET", "api/graph/nodes", {
+            query: { ...filter, limit: PAGE_SIZE, cursor },
+        });
+        memories.push(...heldBy(project, page.nodes));
+        cursor = page.next_cursor;
+        if (!cursor || memories.length >= PAGE_SIZE) break;
+    }
+    return { memories, cursor };
 }
 
 function Pages({ query, opened }: { query: Query; opened?: string }) {
-    const { project, authorFilter, revision, canWrite } = useWorkspace();
+    const { project, authorFilter, revision } = useWorkspace();
+    const canWrite = useMayWrite()(project);
     const [cursors, setCursors] = useState<string[]>([]);
     const [selected, setSelected] = useState<string[]>([]);
     const [action, setAction] = useState<{ kind: BulkAction; memories: FullMemory[] }>();
@@ -142,23 +173,24 @@ function Pages({ query, opened }: { query: Query; opened?: string }) {
                             previous={shown.length ? turnTo(shown.slice(0, -1)) : undefined}
                             next={cursor ? turnTo([...shown, cursor]) : undefined}
                         >
-                            Page {shown.length + 1}: {countMemories(memories.length)}
+                            Page {shown.length + 1}: {count(memories.length, "note")}
                         </Pager>
                     </div>
                     {memories.length > 0 ? (
-                        <MemoryTable memories={memories} opened={opened} selected={selected} onSelect={setSelected} />
+                        <MemoryTable
+                            memories={memories}
+                            opened={opened}
+                            selected={selected}
+                            onSelect={canWrite ? setSelected : undefined}
+                        />
                     ) : cursor ? (
                         <Empty title="Nothing on this page matches; there are more" />
                     ) : query.types.length || shown.length ? (
-                        <Empty title="No more memories match" />
+                        <Empty title="No more notes match" />
                     ) : authorFilter ? (
-                        <Empty title="No memories by this author" />
+                        <Empty title="No notes by this author" />
                     ) : (
-                        <Empty title="No memories yet">
-                            <span>
-                                Connect an agent with <code>waggle connect</code>, import a file, or create a memory.
-                            </span>
-                        </Empty>
+                        <NoNotes />
                     )}
                     {action && (
                         <BulkDialog

@@ -1,14 +1,14 @@
 import { useState } from "preact/hooks";
-import { request } from "../api/client.ts";
-import type { Schemas } from "../api/types.ts";
+import { BASE, request } from "../api/client.ts";
 import { useLoad } from "../ui/async.ts";
 import { FormDialog } from "../ui/Dialog.tsx";
+import { TextField } from "../ui/fields.tsx";
 import { formatDate, formatTime } from "../ui/format.ts";
+import { Copyable } from "../ui/Secret.tsx";
 import { Await, Empty } from "../ui/states.tsx";
 import { Table } from "../ui/Table.tsx";
 import { useWorkspace } from "../workspace.ts";
-
-type Grant = Schemas["GrantInfo"];
+import { loadGrants, type Grant } from "./grants.ts";
 
 const RIGHTS: Record<string, string> = {
     "graph:read": "read",
@@ -17,12 +17,36 @@ const RIGHTS: Record<string, string> = {
     "admin:write": "administer",
 };
 
-const loadGrants = () => request<Schemas["GrantList"]>("GET", "api/me/grants");
+/** The gateway's own page takes the approval, because only it knows this browser's cookie. */
+function AddDevice({ onClose }: { onClose: () => void }) {
+    const [code, setCode] = useState("");
+    const approve = () => {
+        location.assign(new URL(`oauth/activate?${new URLSearchParams({ user_code: code }).toString()}`, BASE));
+        return Promise.resolve();
+    };
+    return (
+        <FormDialog title="Add a device" submit="Continue" onSubmit={approve} onClose={onClose}>
+            <p>
+                On your phone or other computer, open this address. Choose Continue with Waggle sign-in, and then Get a
+                code.
+            </p>
+            <Copyable text={new URL("studio/", BASE).href} />
+            <TextField
+                label="Code"
+                hint="Enter only a code that your own device shows. Whoever sent you one could act as you."
+                value={code}
+                onChange={setCode}
+                required
+            />
+        </FormDialog>
+    );
+}
 
-export function Grants({ signOut }: { signOut: () => void }) {
+export function SignIns({ signOut }: { signOut: () => void }) {
     const { revision, changed } = useWorkspace();
     const loaded = useLoad(loadGrants, revision);
     const [ending, setEnding] = useState<Grant>();
+    const [isAdding, setAdding] = useState(false);
     const end = async ({ id, current }: Grant) => {
         await request("DELETE", `api/me/grants/${encodeURIComponent(id)}`);
         setEnding(undefined);
@@ -31,12 +55,19 @@ export function Grants({ signOut }: { signOut: () => void }) {
     };
     return (
         <main class="page wide dense listing">
-            <div>
-                <h1>Sign-ins</h1>
-                <p class="muted">
-                    These applications may act in your name. They can choose their own names, so check the address too.
-                </p>
+            <div class="row between">
+                <div>
+                    <h1>Sign-ins</h1>
+                    <p class="muted">
+                        These applications may act in your name. They can choose their own names, so check the address
+                        too.
+                    </p>
+                </div>
+                <button type="button" class="primary" onClick={() => setAdding(true)}>
+                    Add a device
+                </button>
             </div>
+            {isAdding && <AddDevice onClose={() => setAdding(false)} />}
             <Await value={loaded}>
                 {({ grants }) =>
                     grants.length ? (
@@ -67,7 +98,9 @@ export function Grants({ signOut }: { signOut: () => void }) {
                         “<bdi>{ending.client_name}</bdi>” loses its access within seconds. What it wrote is kept.
                     </p>
                     {ending.current && <p>This tab uses it, so you will be signed out.</p>}
-                    {!ending.client_id && <p>You will need a new invitation or an API key for your next sign-in.</p>}
+                    {!ending.client_id && (
+                        <p>That browser then needs another device’s approval or a new invitation to sign in.</p>
+                    )}
                 </FormDialog>
             )}
         </main>

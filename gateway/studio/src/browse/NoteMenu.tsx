@@ -1,0 +1,92 @@
+// Edit, Move and Delete for one note in a list, where the reader may change it.
+import { useState } from "preact/hooks";
+import { hasStatus, memoryPath, request } from "../api/client.ts";
+import type { FullMemory } from "../api/types.ts";
+import { deleteTurn } from "../inspector/DeleteTurns.tsx";
+import { EditMemory } from "../inspector/EditMemory.tsx";
+import { isEndUser, useMayWrite } from "../project/names.ts";
+import { UndoNote } from "../trash/UndoNote.tsx";
+import { useAction } from "../ui/async.ts";
+import { Dialog, FormDialog } from "../ui/Dialog.tsx";
+import { shorten } from "../ui/format.ts";
+import { Menu, type MenuItem } from "../ui/Menu.tsx";
+import { ErrorNotice } from "../ui/states.tsx";
+import { useWorkspace } from "../workspace.ts";
+import { MoveNote } from "./MoveNote.tsx";
+
+interface Props {
+    /** An ID, or a handle, which may also stand for a turn. */
+    id: string;
+    project?: string;
+    text: string;
+    /** A section stays with its page. */
+    isSection?: boolean;
+    more?: (MenuItem | undefined)[];
+}
+
+const isHandle = (id: string) => !id.includes("-");
+
+async function read(id: string): Promise<FullMemory> {
+    try {
+        return await request<FullMemory>("GET", memoryPath(id));
+    } catch (error) {
+        if (!(isHandle(id) && hasStatus(error, 404))) throw error;
+        throw new Error("This is a sentence of a chat. You can delete it, or add a note instead.", { cause: error });
+    }
+}
+
+async function remove(id: string): Promise<void> {
+    try {
+        await request("DELETE", memoryPath(id));
+    } catch (error) {
+        if (!(isHandle(id) && hasStatus(error, 404))) throw error;
+        await deleteTurn(id);
+    }
+}
+
+export function NoteMenu({ id, project, text, isSection, more = [] }: Props) {
+    const { changed } = useWorkspace();
+    const mayWrite = useMayWrite()(project);
+    const action = useAction();
+    const [opened, setOpened] = useState<
+        { view: "edit" | "move"; memory: FullMemory } | { view: "delete" | "error" }
+    >();
+    const close = () => setOpened(undefined);
+    const open = (view: "edit" | "move") => () =>
+        action.run(async () => {
+            setOpened({ view: "error" });
+            setOpened({ view, memory: await read(id) });
+        });
+    const confirm = async () => {
+        await remove(id);
+        close();
+        changed("Deleted.");
+    };
+    return (
+        <>
+            <Menu
+                label={`Actions for ${shorten(text, 40)}`}
+                items={[
+                    mayWrite && { title: "Edit", onSelect: open("edit") },
+                    mayWrite && !isSection && !isEndUser(project ?? "") && { title: "Move", onSelect: open("move") },
+                    mayWrite && { title: "Delete", danger: true, onSelect: () => setOpened({ view: "delete" }) },
+                    ...more,
+                ]}
+            />
+            {opened?.view === "edit" && <EditMemory memory={opened.memory} onClose={close} />}
+            {opened?.view === "move" && <MoveNote memory={opened.memory} onClose={close} />}
+            {opened?.view === "error" && !!action.error && (
+                <Dialog title="This cannot be changed" onClose={close}>
+                    <ErrorNotice error={action.error} />
+                </Dialog>
+            )}
+            {opened?.view === "delete" && (
+                <FormDialog title="Delete this?" submit="Delete it" danger onSubmit={confirm} onClose={close}>
+                    <p class="turn text">{shorten(text, 200)}</p>
+                    <p>Agents no longer get it.</p>
+                    <UndoNote projects={[project]} />
+                </FormDialog>
+            )}
+        </>
+    );
+}

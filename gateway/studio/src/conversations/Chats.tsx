@@ -1,0 +1,155 @@
+import { Fragment } from "preact";
+import { useCallback, useState } from "preact/hooks";
+import { hasStatus } from "../api/client.ts";
+import { Part, ShowAll, type Preview } from "../browse/Part.tsx";
+import { deleteConversation, deleteTurn, EFFECTS } from "../inspector/DeleteTurns.tsx";
+import { AuthorFilter } from "../people/AuthorFilter.tsx";
+import { isEndUser, partsOf, useMayWrite } from "../project/names.ts";
+import { UndoNote } from "../trash/UndoNote.tsx";
+import { useLoad } from "../ui/async.ts";
+import { Author } from "../ui/Author.tsx";
+import { Dialog, FormDialog } from "../ui/Dialog.tsx";
+import { count, formatTime } from "../ui/format.ts";
+import { WithCode } from "../ui/highlight.tsx";
+import { Menu } from "../ui/Menu.tsx";
+import { usePaged } from "../ui/paged.ts";
+import { Pager } from "../ui/Pager.tsx";
+import { href, toConversation } from "../ui/route.ts";
+import { Await } from "../ui/states.tsx";
+import { useWorkspace } from "../workspace.ts";
+import { loadChats, type Chat } from "./chats.ts";
+import { Message } from "./Reader.tsx";
+
+const PAGE_SIZE = 50;
+
+const dayOf = (chat?: Chat) => chat?.time && new Date(chat.time).toLocaleDateString("en", { dateStyle: "full" });
+
+/** `page` is the one on which a chat opens. */
+export function Chats({ page, preview }: { page: string; preview?: Preview }) {
+    const { project, authorFilter, revision } = useWorkspace();
+    const [filter, setFilter] = useState("");
+    const loaded = useLoad(
+        useCallback(() => loadChats(project, authorFilter), [project, authorFilter]),
+        revision,
+    );
+    const matches = ({ title, session = "" }: Chat) =>
+        `${title} ${session}`.toLowerCase().includes(filter.toLowerCase());
+    // An application's chats would bury the team's own. They are listed under their end user's project.
+    const isListed = (chat: Chat) => page !== "activity" || !!project || !isEndUser(chat.project);
+    const matching = loaded.data?.chats.filter((chat) => isListed(chat) && matches(chat)) ?? [];
+    const { shown, ...pager } = usePaged(matching, preview?.limit ?? PAGE_SIZE);
+    const hasFilters = !preview && (!!loaded.data?.chats.length || !!authorFilter);
+    const filters = hasFilters && (
+        <>
+            <input
+                type="search"
+                aria-label="Filter by title"
+                placeholder="Filter by title"
+                onInput={(event) => setFilter(event.currentTarget.value)}
+            />
+            <AuthorFilter />
+        </>
+    );
+    return (
+        <Part title="Chats" actions={filters}>
+            <Await value={loaded}>
+                {({ isCut }) => (
+                    <>
+                        {hasFilters ? (
+                            <Pager {...pager}>{count(matching.length, "chat")}</Pager>
+                        ) : (
+                            !shown.length && <p class="muted">No chat has been recorded yet.</p>
+                        )}
+                        {isCut && !preview && (
+                            <p class="notice">These are the most recent ones. Search finds the others.</p>
+                        )}
+                        {shown.length > 0 && (
+                            <ul class="card lines" aria-label="Chats">
+                                {shown.map((chat, at) => (
+                                    <Fragment key={chat.key}>
+                                        {!preview && dayOf(chat) && dayOf(chat) !== dayOf(shown[at - 1]) && (
+                                            <li>
+                                                <h3 class="day">{dayOf(chat)}</h3>
+                                            </li>
+                                        )}
+                                        <Row chat={chat} page={page} />
+                                    </Fragment>
+                                ))}
+                            </ul>
+                        )}
+                        {preview && pager.next && <ShowAll preview={preview}>chats</ShowAll>}
+                    </>
+                )}
+            </Await>
+        </Part>
+    );
+}
+
+async function deleteChat({ project, session, turns = [] }: Chat): Promise<void> {
+    if (session) await deleteConversation(project, session);
+    for (const turn of turns) {
+        try {
+            await deleteTurn(turn.transcript_id);
+        } catch (error) {
+            // An earlier attempt may have deleted it.
+            if (!hasStatus(error, 404)) throw error;
+        }
+    }
+}
+
+function Row({ chat, page }: { chat: Chat; page: string }) {
+    const { project, changed } = useWorkspace();
+    const mayWrite = useMayWrite()(chat.project);
+    const [dialog, setDialog] = useState<"read" | "delete">();
+    const close = () => setDialog(undefined);
+    const remove = async () => {
+        await deleteChat(chat);
+        close();
+        changed("Deleted the chat.");
+    };
+    return (
+        <li>
+            <div>
+                {chat.session ? (
+                    <a class="title" href={href({ ...toConversation(chat.session, chat.project), page })}>
+                        <WithCode text={chat.title} />
+                    </a>
+                ) : (
+                    <button type="button" class="title" onClick={() => setDialog("read")}>
+                        <WithCode text={chat.title} />
+                    </button>
+                )}
+                <span class="badges">
+                    {chat.author && <Author id={chat.author} person={chat.person} />}
+                    {chat.time && <span class="project">{formatTime(chat.time)}</span>}
+                    <span class="project">{count(chat.length, "message")}</span>
+                    {!project && chat.project && <span class="project">{partsOf(chat.project).name}</span>}
+                </span>
+            </div>
+            <Menu
+                label="Actions for this chat"
+                items={[mayWrite && { title: "Delete", danger: true, onSelect: () => setDialog("delete") }]}
+            />
+            {dialog === "read" && (
+                <Dialog title={chat.title} onClose={close}>
+                    <ol class="conversation" aria-label="Turns" tabIndex={0}>
+                        {chat.turns?.map((turn) => (
+                            <Message key={turn.transcript_id} turn={turn} isStart={false} />
+                        ))}
+                    </ol>
+                </Dialog>
+            )}
+            {dialog === "delete" && (
+                <FormDialog title="Delete this chat?" submit="Delete it" danger onSubmit={remove} onClose={close}>
+                    <p class="turn text">{chat.title}</p>
+                    <p>
+                        {chat.session
+                            ? EFFECTS.conversation
+                            : "Its messages are deleted. Notes that came from it stay until you delete them under Notes."}
+                    </p>
+                    <UndoNote projects={[chat.project]} />
+                </FormDialog>
+            )}
+        </li>
+    );
+}

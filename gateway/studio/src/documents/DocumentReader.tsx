@@ -1,0 +1,129 @@
+// A document as its page, put together from its sections.
+import { useCallback, useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { Schemas } from "../api/types.ts";
+import { NoteMenu } from "../browse/NoteMenu.tsx";
+import { useMayWrite } from "../project/names.ts";
+import { useLoad } from "../ui/async.ts";
+import { Markdown } from "../ui/Markdown.tsx";
+import { href, navigate, toMemory, type Route } from "../ui/route.ts";
+import { Await, Empty } from "../ui/states.tsx";
+import { useWorkspace } from "../workspace.ts";
+import { loadSections, pagesOf, UPLOADS, type Page } from "./api.ts";
+import { DeletePage, PageFacts } from "./Documents.tsx";
+import { DropArea } from "./DropArea.tsx";
+import { bodyOf, headingsOf } from "./sections.ts";
+import { useUploads } from "./Upload.tsx";
+
+type Section = Schemas["PageSection"];
+
+async function load(project: string, source: string, label: string) {
+    const fitting = (await pagesOf(project, source)).filter(({ path }) => `${label} `.startsWith(`${path} `));
+    const [page] = fitting.toSorted((a, b) => b.path.length - a.path.length);
+    return page ? { page, sections: await loadSections(page) } : null;
+}
+
+interface PartProps {
+    page: Page;
+    section: Section;
+    previous?: Section;
+    /** A search has led here. */
+    isSought: boolean;
+}
+
+/** Only the headings that are new since the previous section are shown. */
+function Part({ page, section, previous, isSought }: PartProps) {
+    const element = useRef<HTMLLIElement>(null);
+    useLayoutEffect(() => {
+        if (isSought) element.current?.scrollIntoView();
+    }, [isSought]);
+    const headings = headingsOf(section);
+    const firstNew = headings.findIndex((heading, level) => heading !== headingsOf(previous)[level]);
+    const text = bodyOf(section);
+    const history = { title: "History", onSelect: () => navigate(toMemory(section.id)) };
+    return (
+        <li ref={element}>
+            <div class="stack">
+                {headings.map((heading, level) => {
+                    const Heading = level ? "h4" : "h3";
+                    return firstNew >= 0 && level >= firstNew && <Heading key={level}>{heading}</Heading>;
+                })}
+                {section.state === "closed" ? (
+                    <details>
+                        <summary>Somebody has replaced or retired this section</summary>
+                        <Markdown text={text} />
+                    </details>
+                ) : (
+                    <Markdown text={text} />
+                )}
+            </div>
+            <NoteMenu id={section.id} project={page.project} text={text} isSection more={[history]} />
+        </li>
+    );
+}
+
+export function DocumentReader({ source, label, back }: { source: string; label: string; back: Route }) {
+    const { project, revision } = useWorkspace();
+    const mayWrite = useMayWrite()(project);
+    const mayReplace = mayWrite && source === UPLOADS;
+    const [isDeleting, setDeleting] = useState(false);
+    const uploads = useUploads((path) => navigate({ document: path }));
+    const loaded = useLoad(
+        useCallback(() => load(project, source, label), [project, source, label]),
+        revision,
+    );
+    const page = loaded.data?.page;
+    const soughtAt = loaded.data?.sections.findIndex((section) => section.label === label);
+    return (
+        <DropArea onDrop={mayReplace && page ? (files) => uploads.send(files, page) : undefined}>
+            <div class="reader-title">
+                <a class="back" href={href(back)} aria-label="All documents">
+                    ←
+                </a>
+                <h2>{page?.path ?? label}</h2>
+                {page && mayReplace && (
+                    <button type="button" onClick={() => uploads.choose(page)}>
+                        Replace
+                    </button>
+                )}
+                {page && mayWrite && (
+                    <button type="button" class="danger" onClick={() => setDeleting(true)}>
+                        Delete
+                    </button>
+                )}
+            </div>
+            {uploads.view}
+            <Await value={loaded}>
+                {(found) =>
+                    found ? (
+                        <>
+                            <PageFacts page={found.page} />
+                            {source !== UPLOADS && (
+                                <p class="notice">
+                                    This page is maintained in{" "}
+                                    {source ? `“${source}”` : "a folder that somebody imported"}. Change its file there,
+                                    and the next import updates it here.
+                                </p>
+                            )}
+                            <ol class="card document lines" aria-label="Document">
+                                {found.sections.map((section, at) => (
+                                    <Part
+                                        key={section.id}
+                                        page={found.page}
+                                        section={section}
+                                        previous={found.sections[at - 1]}
+                                        isSought={at > 0 && at === soughtAt}
+                                    />
+                                ))}
+                            </ol>
+                        </>
+                    ) : (
+                        <Empty title="This document is not here">It may have been renamed or deleted.</Empty>
+                    )
+                }
+            </Await>
+            {page && isDeleting && (
+                <DeletePage page={page} onClose={() => setDeleting(false)} onDeleted={() => navigate(back)} />
+            )}
+        </DropArea>
+    );
+}

@@ -1,0 +1,71 @@
+// A project's sources, their pages, and the changes that Studio makes to them.
+import { ApiError, patiently, request } from "../api/client.ts";
+import type { Schemas } from "../api/types.ts";
+import { EVERYWHERE } from "../context/load.ts";
+import { readFile } from "./read.ts";
+
+/** The source of the files that people drop into Studio. */
+export const UPLOADS = "Uploads";
+
+const SOURCES_MAX = 50;
+
+export type Page = Schemas["StoredPage"] & { project: string; source: string };
+
+export async function pagesOf(project: string, source: string): Promise<Page[]> {
+    const { pages } = await request<Schemas["Pages"]>("GET", "api/sources/pages", { query: { project, source } });
+    return pages.map((page) => ({ ...page, project, source }));
+}
+
+/** Without a project, these are the pages of all sources that have a name. */
+export async function loadPages(project: string): Promise<{ pages: Page[]; isCut: boolean }> {
+    let sources: Pick<Schemas["Source"], "project" | "source">[];
+    try {
+        const query = { project: project === EVERYWHERE ? "" : project };
+        ({ sources } = await request<Schemas["Sources"]>("GET", "api/sources", { query }));
+    } catch (error) {
+        // Before format 8 there are no sources.
+        if (error instanceof ApiError && error.field === "format_version") return { pages: [], isCut: false };
+        throw error;
+    }
+    if (project === EVERYWHERE) sources = sources.filter((source) => !source.project);
+    if (project) sources.push({ project, source: "" });
+    const pages = [];
+    for (const { project: own, source } of sources.slice(0, SOURCES_MAX)) {
+        pages.push(...(await patiently(() => pagesOf(own || EVERYWHERE, source))));
+    }
+    return { pages, isCut: sources.length > SOURCES_MAX };
+}
+
+export async function loadSections({ project, source, key }: Page) {
+    const query = { project, source, page: key };
+    return (await request<Schemas["PageSections"]>("GET", "api/sources/sections", { query })).sections;
+}
+
+export const removePage = ({ project, source, key }: Page) =>
+    request("POST", "api/sources/remove", { body: { project, source, pages: [key] } });
+
+/** Stores a file as the page with its name, or in the place of `replaced`. Returns what to tell the person. */
+export async function upload(project: string, file: File, replaced?: Page): Promise<string[]> {
+    const path = file.name.normalize("NFC");
+    const text = await readFile(file);
+    const stored = await pagesOf(project, UPLOADS);
+    const namesake = stored.find((page) => page.path === path);
+    if (replaced && namesake && namesake.key !== replaced.key) {
+        throw new Error("Another document here has this name. Rename the file, or replace that one.");
+    }
+    const renamed = namesake ? undefined : replaced;
+    const body = { project, source: UPLOADS, files: [{ path, text }], missing: renamed ? [renamed.key] : [] };
+    const { pages } = await patiently(() => request<Schemas["PagesImported"]>("POST", "api/sources/import", { body }));
+    const [page] = pages;
+    if (!page || page.refusal) throw new Error(page?.refusal);
+    if (page.is_draft) throw new Error("It is marked as a draft, so nothing of it was stored.");
+    // Only now, so that a file that cannot be read costs nothing.
+    if (renamed && !page.renamed_from) await removePage(renamed);
+    const isChanged = !!(page.created ?? page.updated ?? page.removed ?? page.returned ?? page.renamed_from);
+    const replacement = isChanged ? "Replaced. Agents now get only the new text." : "It has not changed.";
+    const notes = [(namesake ?? replaced) ? replacement : "Added.", ...(page.warnings ?? [])];
+    if (page.conflicts?.length)
+        notes.push("Where somebody had corrected a section that the file changes, the file’s text holds now.");
+    if (page.has_copy) notes.push("The project also has this page from elsewhere.");
+    return notes;
+}
