@@ -30,6 +30,7 @@ fn main() -> io::Result<()> {
             "Trust",
             "Proposal",
             "SendNames",
+            "SetTransit",
         ] {
             builder = builder.message_attribute(
                 format!(".waggle.wire.v1.Site.{request}"),
@@ -51,6 +52,9 @@ fn main() -> io::Result<()> {
         }
         for message in [
             "DocumentSource",
+            "EmbedRequest.Passages",
+            "Federation.Erased",
+            "Federation.Obstacle",
             "Forgotten",
             "ImportPagesReply",
             "ImportPagesRequest",
@@ -61,6 +65,8 @@ fn main() -> io::Result<()> {
             "ProjectEntry",
             "RemovePagesReply",
             "RemovePagesRequest",
+            "Site.Project",
+            "Site.SetTransit",
         ] {
             builder = builder.type_attribute(format!(".waggle.wire.v1.{message}"), "#[doc(hidden)]");
         }

@@ -64,7 +64,19 @@ pub enum Action {
     Hide(Vec<crate::graph::removal::HiddenPassages>),
     /// Hides the evidence of memories that the peer has deleted, and further spans. Needs format 8.
     HideSpans(Vec<crate::base::id::MemoryId>, Vec<crate::graph::hidden::HiddenSpans>),
+    /// Erases records that the peer wrote and has erased, whatever the rules say. Needs format 8, like the following.
+    Erase {
+        keys: Vec<RecordKey>,
+        /// For this site's other peers. It includes the memories that stay here for somebody else's words.
+        relayed: Vec<RecordKey>,
+    },
+    /// Notes that the peer has these erasures.
+    Settle(Vec<RecordKey>),
 }
+
+/// How the refusal of a batch starts, if the quarantine has no room.
+#[doc(hidden)]
+pub const QUARANTINE_FULL: &str = "the quarantine is full";
 
 /// Records from a peer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

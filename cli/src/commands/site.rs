@@ -32,6 +32,14 @@ pub(crate) enum Verb {
         #[arg(value_parser = ["on", "off"])]
         state: String,
     },
+    /// Choose whether what third sites wrote crosses, under all rules for a peer. Both sites must turn it on.
+    Transit {
+        #[command(flatten)]
+        feed: FeedArgs,
+        /// With `on`, the offices around a hub get each other's notes.
+        #[arg(value_parser = ["on", "off"])]
+        state: String,
+    },
     /// Share namespaces with a peer. Both sites need a rule.
     Share {
         #[command(flatten)]
@@ -272,6 +280,13 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
             let body = json!({"tenant": feed.tenant()?, "enabled": state == "on"});
             feed.peer.post("names", body, |shared: Shared| tables::names(shared.sends_names).to_owned())
         }
+        Verb::Transit { feed, state } => {
+            let body = json!({"tenant": feed.tenant()?, "enabled": state == "on"});
+            feed.peer.post("transit", body, |shared| match state.as_str() {
+                "on" => tables::shared(shared, false) + "What third sites wrote crosses once the peer has transit on too.\n",
+                _ => tables::shared(shared, false) + "What third sites wrote no longer crosses. The peer keeps what it has.\n",
+            })
+        }
         Verb::Share {
             feed,
             pattern,
@@ -305,7 +320,13 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
             if let Some(fields) = body.as_object_mut().filter(|_| !sends_old) {
                 fields.remove("send_old_deletions");
             }
-            feed.peer.post("share", body, |shared| tables::shared(shared, sends_old))
+            feed.peer.post("share", body, |mut shared: Shared| {
+                if !transit && (send || receive) && shared.rules.iter().any(|rule| rule.transit) {
+                    let warning = "unlike other rules for this peer, this one leaves out what third sites wrote; add --transit for that";
+                    shared.warnings.push(warning.to_owned());
+                }
+                tables::shared(shared, sends_old)
+            })
         }
         Verb::Evict { feed, pattern, dry_run } => evict::run(&feed, pattern, dry_run),
         Verb::Unshare { feed, pattern } => feed.peer.post(

@@ -6,6 +6,7 @@
 mod attributes;
 mod capture;
 mod compare;
+mod erasures;
 mod evidence;
 mod facts;
 mod generations;
@@ -31,8 +32,8 @@ use crate::base::format::FormatVersion;
 use crate::base::id::Principal;
 use crate::base::time::Stamp;
 use crate::federation::{
-    Action, BATCH_RECORDS_MAX, Batch, Federate, FederationKey, PeerState, QUARANTINE_MAX, Quarantined, RecordKey,
-    Refusal, Sharing, check_site_name,
+    Action, BATCH_RECORDS_MAX, Batch, Federate, FederationKey, PeerState, QUARANTINE_FULL, QUARANTINE_MAX, Quarantined,
+    RecordKey, Refusal, Sharing, check_site_name,
 };
 use crate::graph::removal::RemovalCause;
 use crate::query::federation::admission::check;
@@ -54,6 +55,7 @@ pub(super) fn capturing(
     let outcome = body(tx)?;
     super::lines::dependents::settle(tx);
     let before = tx.before.take().unwrap_or_default();
+    let head = state.head;
     let mut records = Records::new(tx, state, stamp, cause);
     match (cause, &outcome) {
         _ if !records.is_format_3() => {}
@@ -68,7 +70,9 @@ pub(super) fn capturing(
     }
     records.capture_revivals();
     records.capture(before);
+    let late = BTreeSet::from_iter(records.tx.erased_late.iter().copied());
     records.send_late_erasures();
+    records.owe_erasures(head, cause, &late);
     records.send_hidden_spans();
     records.announce_search();
     let clock = records.finish();
@@ -123,6 +127,8 @@ pub(super) fn apply(
         Action::HideSpans(deleted, hidden) => records.hide_spans(site, deleted, hidden),
         Action::Evict(keys) if records.tx.format >= FormatVersion::FIFTH => records.evict_unsupported(site, keys),
         Action::Evict(keys) => records.evict(site, keys),
+        Action::Erase { keys, relayed } => records.erase_for(site, keys, relayed),
+        Action::Settle(keys) => records.settle(site, keys),
         Action::Withhold(keys) => records.withhold(keys),
         Action::Drop(keys) => keys
             .iter()
@@ -153,12 +159,12 @@ impl Records<'_, '_> {
             return Err(Rejection::VersionConflict { current: 0 });
         }
         if peer.quarantined >= QUARANTINE_MAX && batch.advance.is_some() {
-            let why = format!(
-                "the quarantine is full; see `waggle site quarantine list {site}`, then retry or drop its records"
-            );
+            let why =
+                format!("{QUARANTINE_FULL}; see `waggle site quarantine list {site}`, then retry or drop its records");
             return Err(Rejection::LimitExceeded { why });
         }
         let sharing = Sharing::new(rows.policy(), site);
+        self.owe_relayed(site, &batch.records);
         let mut arrived = BTreeSet::new();
         for shipped in &batch.records {
             let record = &shipped.record;

@@ -139,6 +139,9 @@ pub fn load(tables: &mut dyn Tables, key: Key, mut row: Row) {
         // The original site may still be running, and peers must not hear from two sites with one key.
         sites.peers.iter_mut().for_each(|peer| peer.paused = true);
     }
+    if let (Key::Shard(ShardKey::Policy(_)), Row::Policy(policy)) = (&key, &mut row) {
+        crate::federation::Sharing::note_restore(policy);
+    }
     if let Row::Approvals(approvals) = &mut row {
         for approval in &mut approvals.all {
             if approval.status == Status::Pending {

@@ -201,6 +201,11 @@ impl ErasedId {
         Self::hashed("", "\0history", &memory.bytes())
     }
 
+    /// An erasure that a peer has confirmed before the feed got that far.
+    pub(crate) fn of_confirmation(peer: &str, item: Self) -> Self {
+        Self::hashed(peer, "\0confirmed", &item.bytes())
+    }
+
     /// What the duplicate that replaced a version of a memory added to it.
     pub(crate) fn of_merge(memory: MemoryId, version: u32) -> Self {
         Self::hashed("", "\0merge", &[&memory.bytes()[..], &version.to_be_bytes()].concat())

@@ -125,6 +125,8 @@ pub enum FederationKey {
     View(String),
     /// The site's earlier name, while its records are taken over.
     FormerName,
+    /// This site has erased a record of its own, and the peer may still have it. From format 8.
+    OwedErasure(String, RecordKey),
 }
 
 impl FederationKey {
@@ -139,6 +141,7 @@ impl FederationKey {
             Self::Reach(key) => [&[7][..], &key.to_bytes()].concat(),
             Self::View(site) => [&[8], site.as_bytes()].concat(),
             Self::FormerName => vec![9],
+            Self::OwedErasure(site, key) => [&[10], site.as_bytes(), &[0], &key.to_bytes()].concat(),
         }
     }
 
@@ -160,6 +163,10 @@ impl FederationKey {
             (7, key) => Self::Reach(RecordKey::from_bytes(key)?),
             (8, site) => Self::View(text(site)?),
             (9, []) => Self::FormerName,
+            (10, rest) => {
+                let mut parts = rest.splitn(2, |byte| *byte == 0);
+                Self::OwedErasure(text(parts.next()?)?, RecordKey::from_bytes(parts.next()?)?)
+            }
             _ => return None,
         })
     }

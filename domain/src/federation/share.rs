@@ -15,6 +15,8 @@ const TEAM_PREFIX: &str = "share_team.";
 const NAMES_PREFIX: &str = "share_names.";
 /// Set once an invitation has added rules.
 const OFFERED_PREFIX: &str = "share_offered.";
+/// Set by a restore, which pauses every peer, until an operator pauses or resumes it.
+const RESTORED_PREFIX: &str = "share_restored.";
 
 /// Whose a record without a project is. The team's lines and the notes that end users read have the same namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,7 +92,7 @@ impl Sharing {
 
     /// Removes every rule.
     pub fn clear(&mut self) {
-        for prefix in [PREFIX, TEAM_PREFIX, NAMES_PREFIX, OFFERED_PREFIX] {
+        for prefix in [PREFIX, TEAM_PREFIX, NAMES_PREFIX, OFFERED_PREFIX, RESTORED_PREFIX] {
             self.policy.settings.remove(&format!("{prefix}{}", self.peer));
         }
     }
@@ -124,6 +126,38 @@ impl Sharing {
             Pattern::document(),
             is_offered.then_some(1),
         );
+    }
+
+    /// Whether a restore has paused the peer, and no operator has decided about that since.
+    #[doc(hidden)]
+    pub fn is_restored(&self) -> bool {
+        self.policy
+            .settings
+            .contains_key(&format!("{RESTORED_PREFIX}{}", self.peer))
+    }
+
+    #[doc(hidden)]
+    pub fn forget_restore(&mut self) {
+        self.policy.settings.remove(&format!("{RESTORED_PREFIX}{}", self.peer));
+    }
+
+    /// For every peer that a policy has rules for.
+    pub(crate) fn note_restore(policy: &mut Policy) {
+        let settings = Vec::from_iter(Self::peers(policy).map(|peer| format!("{RESTORED_PREFIX}{peer}")));
+        for setting in settings {
+            policy.set(&setting, Pattern::document(), Some(1));
+        }
+    }
+
+    /// Changes every rule but the exclusions.
+    #[doc(hidden)]
+    pub fn set_transit(&mut self, transit: bool) {
+        let rules = Vec::from_iter(self.rules().map(|(pattern, share)| (pattern.clone(), share)));
+        for (pattern, share) in rules {
+            if share.send || share.receive {
+                self.set(pattern, Some(Share { transit, ..share }));
+            }
+        }
     }
 
     fn names_setting(&self) -> Option<i64> {

@@ -2,7 +2,11 @@
 
 pub mod admission;
 pub mod authors;
+#[doc(hidden)]
+pub mod erasures;
 pub mod feed;
+#[doc(hidden)]
+pub mod foreign;
 mod readership;
 mod relayed;
 pub(crate) mod rows;

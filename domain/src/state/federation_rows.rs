@@ -22,6 +22,8 @@ pub enum FederationRow {
     Reach(Reach),
     View(PeerView),
     FormerName(String),
+    /// The sites whose words were erased.
+    OwedErasure(BTreeSet<String>),
 }
 
 /// Present once a tenant has shared anything.

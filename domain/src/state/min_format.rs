@@ -100,7 +100,7 @@ fn is_of_format_8(command: &Command) -> bool {
         Command::Federate(federate) => match &federate.action {
             Action::NoteRules(Some(rules)) => rules.keys().any(Pattern::is_project_name),
             Action::NotePull(pull) => pull.rules.keys().any(Pattern::is_project_name),
-            Action::HideSpans(..) => true,
+            Action::HideSpans(..) | Action::Erase { .. } | Action::Settle(_) => true,
             _ => false,
         },
         Command::Reviewed(_, command) => matches!(**command, Command::Forget(_) | Command::ChangeSections(_)),
@@ -222,7 +222,9 @@ fn is_of_format_3(action: &Action) -> bool {
         | Action::Withhold(_)
         | Action::NoteSearch(_)
         | Action::Hide(_)
-        | Action::HideSpans(..) => true,
+        | Action::HideSpans(..)
+        | Action::Erase { .. }
+        | Action::Settle(_) => true,
     }
 }
 

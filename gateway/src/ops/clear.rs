@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value};
 use waggle_domain::cluster::meta::KeyScopes;
+use waggle_domain::query::federation::foreign::clear_warning;
 use wire::clear_request::What;
 
 use super::prelude::*;
@@ -40,6 +41,9 @@ output! {
         counts_by_node_type: Map<String, Value>,
         dry_run: bool,
         receipt?: String,
+        /// Of a dry run that would delete what other sites wrote: the peers that would lose it too.
+        sites?: Vec<String>,
+        warning?: Option<String>,
     }
 }
 
@@ -120,6 +124,8 @@ impl ClearAll {
             counts_by_node_type: counts_by_type(&reply.memories_by_kind),
             dry_run: reply.dry_run,
             receipt: reply.receipt,
+            warning: clear_warning(&reply.sites),
+            sites: reply.sites,
         }))
     }
 }

@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use futures::future::select_ok;
 use parking_lot::Mutex;
+use prost::Message;
 use quinn::{Connection, Endpoint};
 use tokio::time::{sleep, timeout};
 use waggle_domain::federation::Peer;
 use waggle_proto::wire::federation::Hello;
+use waggle_proto::wire::site::Terms;
 
 use crate::tls::{self, SiteKey};
 use crate::{Code, Error, frame, invitation};
@@ -20,6 +22,31 @@ const STAGGER: Duration = Duration::from_millis(500);
 
 /// Connects to the first address of a peer that accepts. A `secret` redeems an invitation.
 pub async fn connect(private_key: &[u8], peer: &Peer, secret: &[u8]) -> Result<Connection, Error> {
+    let hello = Hello {
+        secret: secret.to_vec(),
+        asks_for_terms: false,
+    };
+    let (connection, _) = greet_first::<Hello>(private_key, peer, &hello, HELLO_BYTES_MAX).await?;
+    Ok(connection)
+}
+
+/// Asks an inviter what its invitation would share by now, without using it. An earlier release would take that for its use.
+pub async fn ask_for_terms(inviter: &Peer, secret: &[u8]) -> Result<Terms, Error> {
+    let hello = Hello {
+        secret: secret.to_vec(),
+        asks_for_terms: true,
+    };
+    let key = SiteKey::generate()?.to_pkcs8();
+    let (_, terms) = greet_first(&key, inviter, &hello, frame::SMALL_BYTES_MAX).await?;
+    Ok(terms)
+}
+
+async fn greet_first<T: Message + Default + 'static>(
+    private_key: &[u8],
+    peer: &Peer,
+    hello: &Hello,
+    bytes_max: usize,
+) -> Result<(Connection, T), Error> {
     let config = tls::client(SiteKey::from_pkcs8(private_key)?.client_tls(&peer.fingerprint)?)?;
     let mut resolved = Vec::new();
     for address in &peer.addresses {
@@ -52,13 +79,13 @@ pub async fn connect(private_key: &[u8], peer: &Peer, secret: &[u8]) -> Result<C
                 .await
                 .map_err(silent)??;
             let _turn = greeting.lock().await;
-            let greeted = timeout(HANDSHAKE_TIMEOUT, greet(&connection, secret)).await?;
-            greeted.inspect_err(|error| *refusal.lock() = Some(error.clone()))?;
+            let greeted = timeout(HANDSHAKE_TIMEOUT, greet(&connection, hello, bytes_max)).await?;
+            let response = greeted.inspect_err(|error| *refusal.lock() = Some(error.clone()))?;
             tls::widen(&connection);
-            Ok(connection)
+            Ok((connection, response))
         })
     });
-    let connected = select_ok(attempts).await.map(|(connection, _)| connection);
+    let connected = select_ok(attempts).await.map(|(greeted, _)| greeted);
     connected.map_err(|last| refusal.lock().take().unwrap_or(last))
 }
 
@@ -73,14 +100,13 @@ async fn handshake(config: quinn::ClientConfig, address: SocketAddr) -> Result<C
     Ok(connecting.map_err(|error| Code::Connection.with(error))?.await?)
 }
 
-async fn greet(connection: &Connection, secret: &[u8]) -> Result<(), Error> {
+async fn greet<T: Message + Default + 'static>(
+    connection: &Connection,
+    hello: &Hello,
+    bytes_max: usize,
+) -> Result<T, Error> {
     let (mut send, mut receive) = connection.open_bi().await?;
-    frame::write(
-        &mut send,
-        Hello {
-            secret: secret.to_vec(),
-        },
-    )
-    .await?;
-    frame::read::<Hello>(&mut receive, HELLO_BYTES_MAX).await.map(drop)
+    frame::write(&mut send, hello.clone()).await?;
+    let (response, _) = frame::read(&mut receive, bytes_max).await?;
+    Ok(response)
 }

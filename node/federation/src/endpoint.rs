@@ -13,7 +13,7 @@ use waggle_config::runtime::tasks::{Kind as TaskKind, Tasks};
 use waggle_domain::base::id::TenantId;
 use waggle_domain::federation::Peer;
 use waggle_proto::wire::federation::call::Kind;
-use waggle_proto::wire::federation::{Call, Hello, Link, PeerRules, Redeem};
+use waggle_proto::wire::federation::{Call, Hello, Link, PeerRules, Redeem, Reply};
 
 use crate::dial::{HANDSHAKE_TIMEOUT, HELLO_BYTES_MAX, connect};
 use crate::session::{Session, close};
@@ -52,6 +52,7 @@ struct PeerLink {
     errors: HashMap<String, String>,
     /// What the peer has said on its last connection, by tenant.
     rules: HashMap<String, PeerRules>,
+    obstacles: HashMap<String, String>,
 }
 
 impl Federation {
@@ -143,7 +144,13 @@ impl Federation {
     async fn accept(&self, incoming: Incoming) -> Result<(Connection, Option<Peer>), Error> {
         let connection = incoming.await?;
         let (mut send, mut receive) = connection.accept_bi().await?;
-        let (hello, _) = frame::read(&mut receive, HELLO_BYTES_MAX).await?;
+        let (hello, _) = frame::read::<Hello>(&mut receive, HELLO_BYTES_MAX).await?;
+        if hello.asks_for_terms {
+            let reply = self.redeem(&connection, hello).await;
+            let reply = reply.inspect_err(|error| close(&connection, error.code))?;
+            frame::write(&mut send, reply.terms.unwrap_or_default()).await?;
+            return Ok((connection, None));
+        }
         let peer = self
             .authenticate(&connection, hello)
             .await
@@ -152,8 +159,31 @@ impl Federation {
         Ok((connection, peer))
     }
 
+    /// Uses an invitation, or only asks about it.
+    async fn redeem(&self, connection: &Connection, hello: Hello) -> Result<Reply, Error> {
+        let fingerprint = tls::peer_fingerprint(connection).ok_or(Code::Handshake)?;
+        let hash = invitation::hash(&hello.secret);
+        let is_its = |peer: &Peer| peer.fingerprint == fingerprint || peer.invitation == hash;
+        if !self.directory().sites.peers.iter().any(is_its) {
+            return Err(Code::BadInvitation.into());
+        }
+        let redeem = Redeem {
+            fingerprint,
+            secret: hello.secret,
+            asks_for_terms: hello.asks_for_terms,
+        };
+        let call = Call {
+            kind: Some(Kind::Redeem(redeem)),
+            ..Call::default()
+        };
+        self.host.call(call).await
+    }
+
     /// The key decides who the peer is. Returns `None` for a site that only redeems its invitation.
     async fn authenticate(&self, connection: &Connection, hello: Hello) -> Result<Option<Peer>, Error> {
+        if !hello.secret.is_empty() {
+            return self.redeem(connection, hello).await.map(|_| None);
+        }
         let fingerprint = tls::peer_fingerprint(connection).ok_or(Code::Handshake)?;
         let directory = self.directory();
         let known = directory
@@ -161,24 +191,6 @@ impl Federation {
             .peers
             .iter()
             .find(|peer| peer.fingerprint == fingerprint);
-        if !hello.secret.is_empty() {
-            let hash = invitation::hash(&hello.secret);
-            if known.is_none() && directory.sites.peers.iter().all(|peer| peer.invitation != hash) {
-                return Err(Code::BadInvitation.into());
-            }
-            let kind = Some(Kind::Redeem(Redeem {
-                fingerprint,
-                secret: hello.secret,
-            }));
-            return self
-                .host
-                .call(Call {
-                    kind,
-                    ..Call::default()
-                })
-                .await
-                .map(|_| None);
-        }
         match known {
             None => Err(Code::UnknownSite.into()),
             Some(peer) if peer.paused => Err(Code::Paused.into()),
@@ -226,6 +238,7 @@ impl Federation {
             let link = links.entry(name.clone()).or_default();
             link.errors.clear();
             link.rules.clear();
+            link.obstacles.clear();
             // One connection per peer and node. The older one is usually dead and has not timed out yet.
             if let Some(older) = link.session.replace(Arc::clone(&session)) {
                 close(&older.connection, Code::Connection);
@@ -292,6 +305,15 @@ impl Federation {
         }
     }
 
+    pub(crate) fn note_obstacle(&self, peer: &str, tenant: &TenantId, cause: Option<&str>) {
+        let mut links = self.peers.lock();
+        let obstacles = &mut links.entry(peer.to_owned()).or_default().obstacles;
+        match cause {
+            Some(cause) => obstacles.insert(tenant.to_string(), cause.to_owned()),
+            None => obstacles.remove(tenant.as_str()),
+        };
+    }
+
     pub fn session(&self, peer: &str) -> Option<Arc<Session>> {
         self.peers.lock().get(peer)?.session.clone()
     }
@@ -302,6 +324,7 @@ impl Federation {
             connected: link.session.is_some(),
             errors: link.errors.clone(),
             rules: link.rules.clone(),
+            obstacles: link.obstacles.clone(),
             format: link.session.as_ref().map_or(0, |session| session.peer_format()),
         };
         self.peers

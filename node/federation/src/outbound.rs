@@ -91,7 +91,7 @@ pub fn respond(rows: TenantRows<'_>, sites: &Sites, peer: &str, request: &Reques
                 ..Response::default()
             });
         }
-        Some(Kind::Verify(_)) | None => return Err(Code::Malformed.with("unknown request")),
+        Some(Kind::Verify(_) | Kind::Erased(_)) | None => return Err(Code::Malformed.with("unknown request")),
     }
     Ok(Response {
         batch: Some(packer.batch),

@@ -19,7 +19,7 @@ use waggle_proto::wire::federation::{
 
 use crate::frame::{self, LARGE_BYTES_MAX, SMALL_BYTES_MAX};
 use crate::outbound::response_bytes_max;
-use crate::{Code, Error, Federation, TENANTS_PER_PEER_MAX, convert, telemetry};
+use crate::{Code, Error, Federation, TENANTS_PER_PEER_MAX, convert, obstacle, telemetry};
 
 /// Large batches in flight per connection and direction.
 const LARGE_MAX: usize = 2;
@@ -44,6 +44,7 @@ pub struct Session {
     pub(crate) peer: Peer,
     pub(crate) receiving: Semaphore,
     sending: Semaphore,
+    pub(crate) erasing: tokio::sync::Mutex<()>,
     violations: AtomicU32,
     /// The peer's data format, or 0 while that is unknown.
     format: AtomicU32,
@@ -57,6 +58,7 @@ impl Session {
             peer,
             receiving: Semaphore::new(LARGE_MAX),
             sending: Semaphore::new(LARGE_MAX),
+            erasing: tokio::sync::Mutex::default(),
             violations: AtomicU32::new(0),
             format: AtomicU32::new(0),
         }
@@ -68,8 +70,10 @@ impl Session {
         let (mut followed, mut announcements) = (BTreeMap::new(), FuturesUnordered::new());
         let mut review = interval(REVIEW_EVERY);
         review.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut erasures = Box::pin(self.send_erasures());
         loop {
             tokio::select! {
+                () = &mut erasures => {}
                 lost = self.connection.closed() => return lost.into(),
                 Ok((send, receive)) = self.connection.accept_bi(), if requests.len() < REQUESTS_MAX => {
                     requests.push(self.serve(send, receive));
@@ -234,7 +238,10 @@ impl Session {
                     self.note(tenant.as_str(), Ok(()));
                 }
                 Err(error) => {
-                    next = Pull::default();
+                    next = Pull {
+                        obstacle: obstacle::of(&error).into(),
+                        ..Pull::default()
+                    };
                     self.note(tenant.as_str(), Err(error));
                     sleep(RETRY_AFTER).await;
                 }
@@ -271,7 +278,10 @@ impl Session {
         if batch.to == pull.from && batch.records.is_empty() {
             sleep(IDLE_PAUSE).await;
             // Reading the checkpoint again also notices a quarantine that an operator has emptied.
-            return Ok(Pull { from: None, ..next });
+            next.from = None;
+            // The record that could not be stored may need a large batch, which is still to come.
+            next.obstacle = if next.large { pull.obstacle } else { next.obstacle };
+            return Ok(next);
         }
         self.review()?;
         let merge = Merge {
@@ -351,12 +361,20 @@ impl Session {
         convert::take_further_rules(&mut request, self.federation.host.format());
         self.federation
             .note_rules(&self.peer.name, &tenant, convert::peer_rules_of(&request));
+        if let Some(request::Kind::Erased(digests)) = request.kind {
+            Box::pin(self.take_erasures(&tenant, digests)).await?;
+            return Ok(Response::default());
+        }
         self.federation
             .directory()
             .sharing(&tenant, &self.peer.name)
             .rules()
             .next()
             .ok_or(Code::NotShared)?;
+        if let Some(request::Kind::Pull(pull)) = &request.kind {
+            self.federation
+                .note_obstacle(&self.peer.name, &tenant, obstacle::explain(pull.obstacle()));
+        }
         if let Some(request::Kind::Verify(page)) = &request.kind {
             return Ok(Response {
                 verified: Some(self.verify_inbound(&tenant, page).await?),

@@ -2,6 +2,9 @@
 
 mod admin;
 mod background;
+mod erasures;
+mod health;
+mod list;
 mod members;
 pub(crate) mod names;
 mod notices;
@@ -17,6 +20,7 @@ mod verification;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -47,6 +51,9 @@ pub(crate) struct Site {
     /// The `[transcripts]` section of the configuration, until this node has led the meta shard and installed it.
     pub(crate) configured: parking_lot::Mutex<Option<String>>,
     stalls: status::Stalls,
+    idle_feeds: erasures::IdleFeeds,
+    /// An operator has repaired records, so the differences are counted again.
+    is_repaired: AtomicBool,
     senders: names::Senders,
     /// The name by which other hosts reach a server that listens on all its addresses.
     pub(crate) public_host: OnceLock<String>,
@@ -64,6 +71,8 @@ impl Site {
             verify_interval: OnceLock::new(),
             configured: parking_lot::Mutex::default(),
             stalls: status::Stalls::default(),
+            idle_feeds: erasures::IdleFeeds::default(),
+            is_repaired: AtomicBool::new(false),
             senders: names::Senders::default(),
             public_host: OnceLock::new(),
         })
@@ -183,6 +192,7 @@ impl Site {
                 Kind::Directory(_) => Ok(registry::encode(&self.directory())),
                 Kind::LookUpNames(authors) => self.look_up_names(tenant_of(&call.tenant)?, authors.names).await,
                 Kind::StoreNames(names) => self.store_names(&tenant_of(&call.tenant)?, &call.peer, names).await,
+                Kind::Redeem(redeem) if redeem.asks_for_terms => Box::pin(self.present_terms(&redeem.secret)).await,
                 Kind::Redeem(redeem) => self.redeem(redeem).await,
                 Kind::ShardPolicy(request) => self.shard_policy(&call.tenant, request).await,
                 kind => {

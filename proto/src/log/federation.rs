@@ -226,6 +226,9 @@ impl Persisted for FederationRow {
                 stamp: Some(stamp.to_message()),
             }),
             Self::Dependent => Case::Dependent(true),
+            Self::OwedErasure(writers) => Case::OwedErasure(row::OwedErasure {
+                writers: writers.iter().cloned().collect(),
+            }),
             Self::Peer(peer) => Case::Peer(row::Peer {
                 checkpoint: Some(peer.checkpoint.to_message()),
                 head: peer.head,
@@ -256,6 +259,7 @@ impl Persisted for FederationRow {
             Case::Record(m) => Self::Record(m.sequence, needed("record", m.record)?),
             Case::Feed(m) => Self::Feed(RecordKey::from_message(m.key)?, needed("feed.stamp", m.stamp)?),
             Case::Dependent(_) => Self::Dependent,
+            Case::OwedErasure(m) => Self::OwedErasure(m.writers.into_iter().collect()),
             Case::Peer(m) => Self::Peer(PeerState {
                 checkpoint: needed("peer.checkpoint", m.checkpoint)?,
                 head: m.head,
@@ -323,6 +327,13 @@ impl Persisted for Federate {
                 deleted: deleted.iter().map(|id| id.bytes().to_vec()).collect(),
                 all: to_messages(all),
             }),
+            Action::Erase { keys, relayed } => Case::Erase(federate::Erase {
+                relayed: to_messages(relayed),
+                keys: to_messages(keys),
+            }),
+            Action::Settle(keys) => Case::Settle(federate::Keys {
+                keys: to_messages(keys),
+            }),
             Action::Withhold(keys) => Case::Withhold(federate::Keys {
                 keys: to_messages(keys),
             }),
@@ -355,6 +366,11 @@ impl Persisted for Federate {
                 ids("hide.deleted", &m.deleted, MemoryId::from_bytes)?,
                 from_messages("hide.all", m.all)?,
             ),
+            Case::Erase(m) => Action::Erase {
+                keys: from_messages("erase.keys", m.keys)?,
+                relayed: from_messages("erase.relayed", m.relayed)?,
+            },
+            Case::Settle(m) => Action::Settle(from_messages("settle.keys", m.keys)?),
             Case::Withhold(m) => Action::Withhold(from_messages("withhold.keys", m.keys)?),
         };
         Ok(Self {

@@ -47,6 +47,15 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
     ("forget", Draw::forget),
     ("change_sections", Draw::change_sections),
     ("erasure_remove_marks", Draw::erase_marks),
+    ("federate_erase", |draw| {
+        draw.federate(|draw| Action::Erase {
+            keys: vec![draw.record_key()],
+            relayed: vec![draw.record_key()],
+        })
+    }),
+    ("federate_settle", |draw| {
+        draw.federate(|draw| Action::Settle(vec![draw.record_key()]))
+    }),
     ("federate_hide_spans", |draw| {
         draw.federate(|draw| Action::HideSpans(vec![MemoryId::from_bytes(draw.bytes())], vec![draw.hidden_spans()]))
     }),
@@ -238,6 +247,9 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
 pub const NAMED_ROWS: &[(&str, Generator<Row>)] = &[
     ("federation_view", |draw| Row::Federation(Box::new(draw.peer_view()))),
     ("federation_reach", |draw| Row::Federation(Box::new(draw.reach()))),
+    ("federation_owed_erasure", |draw| {
+        Row::Federation(Box::new(FederationRow::OwedErasure([draw.text()].into())))
+    }),
     ("federation_former_name", |draw| {
         Row::Federation(Box::new(FederationRow::FormerName(draw.text())))
     }),

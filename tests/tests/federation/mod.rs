@@ -3,8 +3,11 @@
 mod bad_peer;
 mod chaos;
 mod day_two;
+mod erasures;
 mod fake_peer;
+mod gauges;
 mod guide;
+mod offices;
 mod operating;
 mod sharing;
 

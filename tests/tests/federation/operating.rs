@@ -38,7 +38,7 @@ fn operate(dev: &Dev, arguments: &[&str]) -> Result<String> {
     Ok(String::from_utf8(output.stdout)?)
 }
 
-async fn reports(site: &Site, peer: &str, field: &str, value: Value) -> Result<()> {
+pub(super) async fn reports(site: &Site, peer: &str, field: &str, value: Value) -> Result<()> {
     eventually(async || {
         let feed = site.feed(peer).await?;
         ensure!(feed[field] == value, "{feed}");

@@ -20,9 +20,11 @@ pub(super) fn run(args: &FeedArgs, pattern: String, dry_run: bool) -> Result<()>
         dry_run,
     };
     let (mut memories, mut turns, mut reported) = (0, 0, Instant::now());
+    let mut kept = 0;
     loop {
         let evicted: Evicted = serde_json::from_value(client.post(&path, &json!(page))?)?;
         (memories, turns) = (memories + evicted.memories, turns + evicted.turns);
+        kept += evicted.kept;
         let Some(next) = evicted.next else { break };
         page.after = next;
         if reported.elapsed() >= PROGRESS_EVERY {
@@ -30,9 +32,13 @@ pub(super) fn run(args: &FeedArgs, pattern: String, dry_run: bool) -> Result<()>
             reported = Instant::now();
         }
     }
-    let result = json!({"memories": memories, "turns": turns, "dry_run": dry_run});
+    let result = json!({"memories": memories, "turns": turns, "kept": kept, "dry_run": dry_run});
     args.peer.common.output.show(&result, || {
         let (verb, peer) = (if dry_run { "Would remove" } else { "Removed" }, &args.peer.peer);
-        format!("{verb} {memories} memories and {turns} turns of {peer} from this site. Other sites keep theirs.\n")
+        let mut text = format!("{verb} {memories} memories and {turns} turns of {peer} from this site. Other sites keep theirs.\n");
+        if kept > 0 {
+            text += &format!("This site keeps {kept} of its memories, which were also stored or edited elsewhere. Delete or erase those by hand.\n");
+        }
+        text
     })
 }

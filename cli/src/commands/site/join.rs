@@ -5,6 +5,7 @@ use std::io::{BufRead as _, BufReader, IsTerminal as _, Read as _};
 use std::net::SocketAddr;
 
 use anyhow::{Context as _, Result, ensure};
+use serde::Deserialize as _;
 use serde_json::json;
 use waggle_client::failure::{self, Failure};
 use waggle_client::output::print_error;
@@ -32,7 +33,7 @@ pub(crate) struct InviteArgs {
     /// How long the invitation is valid: one day by default, at most seven.
     #[arg(long, value_name = "SECONDS")]
     ttl: Option<u64>,
-    /// Share the team's listed projects and its lines in .all, in both directions.
+    /// Share the team's listed projects and its lines in .all, in both directions. Accepting lists them at the other site.
     #[arg(long, group = "terms")]
     team: bool,
     /// Share NAME, PREFIX/*, * or .all in both directions. It can be repeated.
@@ -62,6 +63,9 @@ pub(crate) struct AcceptArgs {
     /// Under those terms, keep the names of this site's authors here.
     #[arg(long)]
     no_names: bool,
+    /// Leave the tenant's list of projects as it is.
+    #[arg(long)]
+    no_projects: bool,
     #[command(flatten)]
     common: Common,
 }
@@ -81,15 +85,38 @@ pub(super) fn invite(args: InviteArgs) -> Result<()> {
         body["share"] = json!(proposal);
     }
     let peer = &args.feed.peer;
-    peer.post("invite", body, |invited: Invited| {
-if let Some(shared) = invited.offer.and_then(|offer| offer.shared) { eprintln!("{}", tables::shared(shared, false)); }
-print_error(&format!("Run `waggle site accept INVITATION` at {} before {}. It will dial UDP {}.", peer.peer, invited.expires_at, invited.addresses.join(", ")));
-let is_loopback = |address: &String| address.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_loopback());
-if args.addresses.is_empty() && invited.addresses.iter().all(is_loopback) {
-print_error("warning: only this host reaches that address; for another, set node.federation_listen or a public --url");
-}
-format!("{}\n", invited.invitation)
-})
+    let client = peer.common.client.admin()?;
+    let path = format!("{}/invite", peer.path());
+    let mut response = client.post(&path, &body)?;
+    let offices = Invited::deserialize(&response)
+        .context("read the response")?
+        .offer
+        .unwrap_or_default()
+        .unreached_offices;
+    if !offices.is_empty()
+        && agrees(&format!(
+            "Should {} also get what was written in {}?",
+            peer.peer,
+            offices.join(" and ")
+        ))?
+    {
+        // It replaces the first, which nobody has seen.
+        body["share"]["transit"] = json!(true);
+        response = client.post(&path, &body)?;
+    }
+    peer.common.show(|_| Ok(response), |invited: Invited| {
+        if let Some(shared) = invited.offer.and_then(|offer| offer.shared) {
+            eprintln!("{}", tables::shared(shared, false));
+        }
+        let addresses = invited.addresses.join(", ");
+        let (name, until) = (&peer.peer, &invited.expires_at);
+        print_error(&format!("Run `waggle site accept INVITATION` at {name} before {until}. It will dial UDP {addresses}."));
+        let is_loopback = |address: &String| address.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_loopback());
+        if args.addresses.is_empty() && invited.addresses.iter().all(is_loopback) {
+            print_error("warning: only this host reaches that address; for another, set node.federation_listen or a public --url");
+        }
+        format!("{}\n", invited.invitation)
+    })
 }
 
 pub(super) fn accept(args: AcceptArgs) -> Result<()> {
@@ -98,11 +125,16 @@ pub(super) fn accept(args: AcceptArgs) -> Result<()> {
     } else {
         args.invitation
     };
-    let trial = json!({"invitation": text, "dry_run": true, "without_names": args.no_names});
+    let mut trial = json!({"invitation": text, "dry_run": true, "without_names": args.no_names});
+    let mut body = json!({"invitation": text});
+    // An earlier release refuses a field that it does not know.
+    if args.no_projects {
+        trial["without_projects"] = json!(true);
+        body["without_projects"] = json!(true);
+    }
     if args.dry_run {
         return args.common.show(|client| client.post(SITES, &trial), tables::offer);
     }
-    let mut body = json!({"invitation": text});
     // The server says what is wrong with one that cannot be read.
     match invitation::decode(&text).map(|invitation| invitation.terms.is_some()) {
         Some(true) => {
@@ -111,7 +143,7 @@ pub(super) fn accept(args: AcceptArgs) -> Result<()> {
                 "{}",
                 tables::offer(serde_json::from_value(offer).context("read the response")?)
             );
-            if !args.yes && !agrees()? {
+            if !args.yes && !agrees("Join on these terms?")? {
                 return Err(
                     Failure::new(failure::USAGE, "the invitation was not accepted, and stays valid")
                         .next("pass --yes to agree to its terms")
@@ -146,11 +178,11 @@ fn read_invitation() -> Result<String> {
 }
 
 /// Standard input may have been the invitation, so the answer comes from the terminal itself.
-fn agrees() -> Result<bool> {
+fn agrees(question: &str) -> Result<bool> {
     let Some(terminal) = File::open("/dev/tty").ok().filter(|_| std::io::stderr().is_terminal()) else {
         return Ok(false);
     };
-    eprint!("Join on these terms? [y/N] ");
+    eprint!("{question} [y/N] ");
     let mut answer = String::new();
     BufReader::new(terminal)
         .read_line(&mut answer)

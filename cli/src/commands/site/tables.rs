@@ -1,7 +1,7 @@
 //! The output of `waggle site` for people.
 
 use waggle_client::output::table;
-use waggle_proto::wire::site::{Feed, Offer, Overview, Peer, Planned, Quarantine, Rule, Shared};
+use waggle_proto::wire::site::{Feed, Offer, Overview, Peer, Planned, Project, Quarantine, Rule, Shared};
 
 pub(super) fn joined(overview: Overview) -> String {
     let line = |peer: &Peer| {
@@ -23,9 +23,11 @@ pub(super) fn offer(offer: Offer) -> String {
     let (Some(terms), Some(planned)) = (offer.terms, offer.shared) else {
         return format!("The invitation of {peer} has no terms, so accepting it shares nothing.\n");
     };
+    let listing = listing(offer.added_projects, &offer.kept_projects);
+    let counted = if terms.can_be_asked { "now" } else { "when it invited" };
     format!(
         "{peer} invites this site to share the tenant {}. These would be the rules here:\n\n{}\
-         Stored data that arrives, as {peer} counted it: {} memories and {} turns. It can also change and delete what is shared.\n",
+         Stored data that arrives, as {peer} counted it {counted}: {} memories and {} turns. It can also change and delete what is shared.\n{listing}",
         terms.tenant,
         shared(
             Shared {
@@ -37,6 +39,34 @@ pub(super) fn offer(offer: Offer) -> String {
         terms.memories,
         terms.turns
     )
+}
+
+/// What accepting does to the list of projects.
+fn listing(added: Vec<Project>, kept: &[String]) -> String {
+    if added.is_empty() {
+        return String::new();
+    }
+    let row = |project: Project| {
+        let access = if project.is_read_only {
+            "read-only, without members"
+        } else {
+            "-"
+        };
+        vec![project.name, access.to_owned(), project.description]
+    };
+    let rows = Vec::from_iter(added.into_iter().map(row));
+    let mut text = format!(
+        "\nAccepting lists these projects here, unless you pass --no-projects:\n{}What people store outside the listed projects is personal.\n",
+        table(&["PROJECT", "ACCESS", "DESCRIPTION"], &rows)
+    );
+    if !kept.is_empty() {
+        let rows = Vec::from_iter(kept.iter().map(|name| vec![name.clone()]));
+        text += &format!(
+            "These are in use here, and are listed too, so that they stay shared within this site:\n{}",
+            table(&["PROJECT"], &rows)
+        );
+    }
+    text
 }
 
 pub(super) const fn names(are_sent: bool) -> &'static str {
@@ -103,6 +133,7 @@ pub(super) fn details(overview: Overview) -> String {
             line("fingerprint", peer.fingerprint),
             line("addresses", addresses),
         ]);
+        text.extend(peer.is_paused_by_restore.then(|| line("paused by", "a restore")));
         text.extend(peer.error.map(|error| line("error", error)));
         text.extend(peer.warning.map(|missing| line("nothing crosses", missing)));
         text.extend(peer.feeds.iter().map(feed));
@@ -131,6 +162,7 @@ fn feed(feed: &Feed) -> String {
     text += &line("quarantined", feed.quarantined);
     text += &line("refused by the peer", feed.refused_by_peer);
     text.extend(feed.error.iter().map(|error| line("error", error)));
+    text.extend(feed.peer_error.iter().map(|cause| line("error at the peer", cause)));
     for (label, patterns) in [("leaves", &feed.outbound), ("arrives", &feed.inbound)] {
         text += &line(
             label,

@@ -235,9 +235,14 @@ fn of_federation(federate: &Federate) -> Option<Activity> {
         | Action::NotePull(_)
         | Action::NoteSearch(_)
         | Action::Hide(_)
-        | Action::HideSpans(..) => {
+        | Action::HideSpans(..)
+        | Action::Settle(_) => {
             return None;
         }
+        Action::Erase { keys, .. } => Activity {
+            actor: format!("site:{}", federate.site),
+            ..Activity::new("federation.erased", "delete", "site").count("records", keys.len() as u64)
+        },
         Action::Evict(keys) => {
             Activity::new("federation.evicted", "delete", "site").count("records", keys.len() as u64)
         }

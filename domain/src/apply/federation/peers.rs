@@ -1,6 +1,7 @@
 //! Keeps this site's view of each peer, including the deletions that the rules keep from it.
 
 use super::records::Records;
+use crate::base::id::ErasedId;
 use crate::federation::{FederationKey, PeerView, Pulled, Record, RecordKey, Rules, Sharing};
 use crate::query::federation::feed::{BACKLOG_MAX, Outbound};
 use crate::state::federation_rows::FederationRow;
@@ -53,7 +54,7 @@ impl Records<'_, '_> {
         entries.into_iter().map(|(_, key, _)| key).collect()
     }
 
-    /// The peer has sent a deletion itself, so it does not lack it.
+    /// The peer has sent a deletion itself, or has confirmed it, so it does not lack it.
     pub(super) fn note_deleted_at(&mut self, peer: &str, key: RecordKey) {
         self.change_view(peer, |_, view| _ = view.skipped.remove(&key));
     }
@@ -88,6 +89,9 @@ impl Records<'_, '_> {
                     && let Some(tombstone) = this.get(key)
                     && view.was_sent(&tombstone)
                     && !this.receivers(&tombstone).contains(peer)
+                    && !key
+                        .item()
+                        .is_some_and(|item| rows.is_erased(ErasedId::of_confirmation(peer, item)))
                 {
                     view.skip(key);
                 }

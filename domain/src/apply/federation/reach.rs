@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::records::Records;
-use crate::federation::{FederationKey, Reach, Record, RecordKey, Sharing, Value};
+use crate::federation::{FederationKey, Reach, Record, RecordKey, Value};
 use crate::governance::erasure::Step;
 use crate::graph::transcript::storage::TurnChange;
 use crate::state::command::Command;
@@ -117,16 +117,7 @@ impl Records<'_, '_> {
 
     /// The peers that get this record's changes now.
     pub(super) fn receivers(&self, record: &Record) -> BTreeSet<String> {
-        let (rows, tombstone) = (self.tx.rows(), Record::tombstone(record.key, record.projects.clone()));
-        let policy = rows.policy();
-        let readership = rows.readership(&tombstone);
-        let receives = |peer: &&str| {
-            Sharing::new(policy.clone(), peer)
-                .of_record_for(&tombstone, readership)
-                .send
-                && rows.peer_view(peer).accepts_for(&tombstone, readership)
-        };
-        Sharing::peers(&policy).filter(receives).map(str::to_owned).collect()
+        self.tx.rows().receivers(&self.tx.rows().policy(), record)
     }
 
     /// Whether only this site's copy of a deleted record is gone.

@@ -42,6 +42,8 @@ pub(super) struct Records<'t, 'a> {
     pub(super) renewed: BTreeMap<MemoryId, super::generations::Renewal>,
     /// Live evidence that a peer has erased. The same batch may move its memory to the trash.
     pub(super) erased_evidence: Vec<(MemoryId, Evidence)>,
+    /// The command has added one to the feed.
+    pub(super) has_tombstones: bool,
 }
 
 impl<'t, 'a> Records<'t, 'a> {
@@ -59,6 +61,7 @@ impl<'t, 'a> Records<'t, 'a> {
             gaps: BTreeMap::new(),
             renewed: BTreeMap::new(),
             erased_evidence: Vec::new(),
+            has_tombstones: false,
         }
     }
 
@@ -163,6 +166,7 @@ impl<'t, 'a> Records<'t, 'a> {
     pub(super) fn repeat_if(&mut self, key: RecordKey, is_due: fn(&Record) -> bool) {
         let stored = self.tx.rows().sequenced_record(key);
         if let Some((previous, record)) = stored.filter(|(_, record)| is_due(record)) {
+            self.has_tombstones |= record.is_deleted();
             let sequence = self.append_to_feed(key, Some(previous));
             self.put(FederationKey::Record(key), FederationRow::Record(sequence, record));
         }
@@ -237,6 +241,10 @@ impl<'t, 'a> Records<'t, 'a> {
             self.clear_link_reach(&new);
         }
         self.offer_to_team(old.as_ref(), &new);
+        self.has_tombstones |= new.is_deleted();
+        if let Some(old) = old.as_ref().filter(|_| new.is_deleted()) {
+            self.owe_own_evidence(old);
+        }
         let sequence = self.append_to_feed(key, sequence);
         let (is_deleted, replaced) = (new.is_deleted(), old.filter(|old| old.value() != new.value()));
         self.put(FederationKey::Record(key), FederationRow::Record(sequence, new));

@@ -7,6 +7,7 @@ use crate::base::time::Stamp;
 use crate::federation::{
     BATCH_RECORDS_MAX, FederationKey, PeerState, PeerView, Quarantined, Reach, Record, RecordKey, Sharing, site_of,
 };
+use crate::governance::policy::Policy;
 use crate::state::federation_rows::{FederationRow, FeedState};
 use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Row, TenantKey};
@@ -83,6 +84,19 @@ impl TenantRows<'_> {
             .into_iter()
             .filter_map(name)
             .collect()
+    }
+
+    /// The peers that get this record's changes under the installed `policy`.
+    pub(crate) fn receivers(&self, policy: &Policy, record: &Record) -> BTreeSet<String> {
+        let tombstone = Record::tombstone(record.key, record.projects.clone());
+        let readership = self.readership(&tombstone);
+        let receives = |peer: &&str| {
+            Sharing::new(policy.clone(), peer)
+                .of_record_for(&tombstone, readership)
+                .send
+                && self.peer_view(peer).accepts_for(&tombstone, readership)
+        };
+        Sharing::peers(policy).filter(receives).map(str::to_owned).collect()
     }
 
     /// `None` for a deletion from before format 3, which is for every peer.

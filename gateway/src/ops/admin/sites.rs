@@ -40,6 +40,7 @@ actions! {
     Share: Share(Share), IdempotentWrite, "Share namespaces with a peer";
     Unshare: Unshare(Unshare), IdempotentWrite, "Stop sharing namespaces";
     SendNames: SendNames(SendNames), IdempotentWrite, "Send or withhold the names of authors";
+    SetTransit: SetTransit(SetTransit), IdempotentWrite, "Let what third sites wrote cross, or end that";
     PauseSite: Pause(Empty), IdempotentWrite, "Pause a peer";
     ResumeSite: Resume(Empty), IdempotentWrite, "Resume a peer";
     VerifySite: Verify(Verify), IdempotentWrite, "Compare and repair one page of shared records";

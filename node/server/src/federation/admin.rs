@@ -1,5 +1,6 @@
 //! The operator's commands, at the leader of the meta shard.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use waggle_domain::base::format::FormatVersion;
@@ -61,6 +62,15 @@ impl Site {
                 let set = |sharing: &mut Sharing| sharing.set_sends_names(names.enabled);
                 Output::Shared(self.change_rules(&tenant, peer, by, (false, false), set).await?)
             }
+            Action::SetTransit(transit) => {
+                let tenant = self.tenant(&transit.tenant).await?;
+                if directory.sharing(&tenant, peer).rules().next().is_none() {
+                    let why = format!("the tenant {tenant} shares nothing with {peer}; see `waggle site share`");
+                    return Err(CallError::rejected("not_found", why));
+                }
+                let set = |sharing: &mut Sharing| sharing.set_transit(transit.enabled);
+                Output::Shared(self.change_rules(&tenant, peer, by, (false, false), set).await?)
+            }
             Action::Accept(accept) if accept.dry_run => Output::Offer(Box::pin(self.show_terms(&accept)).await?),
             Action::Accept(accept) => {
                 let peer = self.accept(by, &accept).await?;
@@ -119,6 +129,7 @@ impl Site {
                     Ok(())
                 })
                 .await?;
+                self.forget_restore(peer).await?;
                 self.announce_registry().await;
                 tracing::info!(peer, by, paused, "changed a peer's state");
                 Output::Overview(self.overview(peer).await)
@@ -141,12 +152,12 @@ impl Site {
             }
             Action::Verify(page) => {
                 let tenant = self.tenant(&page.tenant).await?;
-                Output::Verified(
-                    self.at_connection(call(&tenant, peer, Kind::Verify(page)))
-                        .await?
-                        .verified
-                        .unwrap_or_default(),
-                )
+                let reply = self.at_connection(call(&tenant, peer, Kind::Verify(page))).await?;
+                let verified = reply.verified.unwrap_or_default();
+                if verified.next.is_none() {
+                    self.is_repaired.store(true, Ordering::Relaxed);
+                }
+                Output::Verified(verified)
             }
             Action::Evict(page) => {
                 check_site_name(peer).map_err(|why| CallError::invalid("peer", why))?;
@@ -157,9 +168,7 @@ impl Site {
                     ));
                 }
                 self.engine.require_format(FormatVersion::THIRD)?;
-                page.pattern
-                    .parse::<Pattern>()
-                    .map_err(|why| CallError::invalid("pattern", why))?;
+                Pattern::of_any_project(&page.pattern).map_err(|why| CallError::invalid("pattern", why))?;
                 let tenant = self.tenant(&page.tenant).await?;
                 let reply = self.at_leader(call(&tenant, peer, Kind::Evict(page))).await?;
                 Output::Evicted(reply.evicted.unwrap_or_default())
@@ -281,6 +290,17 @@ impl Site {
             return Err(CallError::invalid("send_old_deletions", why));
         }
         Ok((new, old))
+    }
+
+    /// An operator has decided whether a peer stays paused.
+    async fn forget_restore(&self, peer: &str) -> Result<(), CallError> {
+        for tenant in self.directory().tenants(peer) {
+            if self.directory().sharing(&tenant, peer).is_restored() {
+                let forget = |directory: &Directory| next_policy(directory, &tenant, peer, Sharing::forget_restore);
+                self.commit(crate::engine::SYSTEM, forget).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Removes every tenant's rules for a name.

@@ -8,10 +8,9 @@ use tokio::sync::watch::Receiver;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::ShardId;
-use waggle_federation::telemetry;
 use waggle_proto::wire::federation::call::Kind;
-use waggle_proto::wire::site::Peer;
 
+use super::health::PeerGauges;
 use super::policy::ClusterPolicy;
 use super::registry::encode_policy;
 use super::verification::Verification;
@@ -22,11 +21,6 @@ use crate::jobs::{Job, Jobs, Round};
 const ROUND_EVERY: Duration = Duration::from_millis(100);
 /// How often a node without a meta replica asks for the directory.
 const FETCH_EVERY: Duration = Duration::from_secs(1);
-
-/// A change of leader disconnects a peer for a shorter time.
-const LOST_AFTER_ROUNDS: u32 = 4;
-/// A new connection takes a moment to bring the peer's rules.
-const IDLE_AFTER_ROUNDS: u32 = 3;
 
 impl Site {
     pub(crate) fn start_jobs(self: &Arc<Self>, jobs: &Jobs) {
@@ -119,58 +113,5 @@ impl Job for TenantPolicies {
                 Err(error) => round.fail(&format!("the policy of {tenant} is not installed yet: {error}")),
             }
         }
-    }
-}
-
-/// The meta leader reports for the whole site. Any other node resets what it reported before.
-struct PeerGauges(Arc<Site>, BTreeMap<String, Rounds>);
-
-/// For how many rounds in a row a peer has been disconnected, or has shared nothing.
-#[derive(Clone, Copy, Default)]
-struct Rounds {
-    disconnected: u32,
-    idle: u32,
-}
-
-impl Job for PeerGauges {
-    const NAME: &str = "peer_gauges";
-    const INTERVAL: Duration = Duration::from_secs(5);
-
-    async fn run(&mut self, _: &mut Round) {
-        let Self(site, reported) = self;
-        let reports = !site.directory().sites.peers.is_empty() && site.leads(ShardId::META);
-        let peers = if reports {
-            site.overview("").await.peers
-        } else {
-            Vec::new()
-        };
-        peers.iter().for_each(telemetry::set_gauges);
-        let mut current = BTreeMap::new();
-        let mut lost = BTreeMap::new();
-        let mut idle = BTreeMap::new();
-        for peer in peers {
-            let before = reported.get(&peer.name).copied().unwrap_or_default();
-            let count = |holds: bool, rounds: u32| if holds { rounds.saturating_add(1) } else { 0 };
-            let rounds = Rounds {
-                disconnected: count(peer.state == "disconnected", before.disconnected),
-                idle: count(peer.warning.is_some(), before.idle),
-            };
-            if rounds.disconnected >= LOST_AFTER_ROUNDS {
-                lost.insert(peer.name.clone(), peer.error().to_owned());
-            }
-            if rounds.idle >= IDLE_AFTER_ROUNDS {
-                idle.insert(peer.name.clone(), peer.warning().to_owned());
-            }
-            current.insert(peer.name, rounds);
-        }
-        *site.engine.repair.lost_peers.lock() = lost;
-        *site.engine.repair.idle_peers.lock() = idle;
-        for name in reported.keys().filter(|name| !current.contains_key(*name)) {
-            telemetry::set_gauges(&Peer {
-                name: name.clone(),
-                ..Peer::default()
-            });
-        }
-        *reported = current;
     }
 }

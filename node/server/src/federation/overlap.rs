@@ -48,6 +48,10 @@ pub(super) fn describe(feed: &mut Feed, ours: &Side<'_>, peer: &str, link: &Link
     let patterns = &ours.patterns() | &theirs.patterns();
     for pattern in &patterns {
         let name = pattern.to_string();
+        // No rule lets a restricted project cross.
+        if ours.sharing.excludes(super::terms::path_of(&name)) {
+            continue;
+        }
         // `acme/*` covers `acme` too, but unless that is a project, whoever wrote it has only left out the `/*`.
         let is_at_both = ours.patterns().contains(pattern) && theirs.patterns().contains(pattern);
         if !is_at_both && patterns.contains(&Pattern::from_stored(format!("{name}/*"))) && !projects.contains(&name) {
@@ -96,8 +100,9 @@ pub(super) fn describe(feed: &mut Feed, ours: &Side<'_>, peer: &str, link: &Link
 
 fn missing(lacking: &Side<'_>, other: &Side<'_>, pattern: &Pattern, tenant: &str) -> String {
     let (site, peer) = (lacking.name, other.name);
+    let transit = if other.share(pattern).transit { " --transit" } else { "" };
     format!(
-        "{site} does not share '{pattern}'; at {site}, run `waggle site share {peer} '{pattern}' --tenant-id {tenant}`"
+        "{site} does not share '{pattern}'; at {site}, run `waggle site share {peer} '{pattern}'{transit} --tenant-id {tenant}`"
     )
 }
 

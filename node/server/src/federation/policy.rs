@@ -99,6 +99,11 @@ impl Site {
                     "the file has no [repositories], so it removes the list, and every repository is then shared";
                 reply.warnings.push(warning.to_owned());
             }
+            if let Some(tenant) = tenant.as_ref().filter(|_| !had_list) {
+                reply
+                    .warnings
+                    .extend(Box::pin(self.first_list_warning(tenant, policy)).await);
+            }
             reply.due = Some(self.preview(tenant.as_ref(), policy).await);
             if !request.dry_run {
                 *policy = match &tenant {

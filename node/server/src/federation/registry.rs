@@ -205,8 +205,12 @@ impl Site {
         .await?;
         let mut offer = None;
         if let Some((agreement, previewed)) = proposed {
+            let mut shared = Box::pin(self.agree(peer, by, &agreement)).await?;
+            shared
+                .warnings
+                .extend(previewed.shared.iter().flat_map(|own| own.warnings.clone()));
             offer = Some(Offer {
-                shared: Some(Box::pin(self.agree(peer, by, &agreement)).await?),
+                shared: Some(shared),
                 ..previewed
             });
         }
@@ -257,10 +261,14 @@ impl Site {
     /// Redeems an invitation at the site that made it. Returns that site's name.
     pub(super) async fn accept(&self, by: &str, accept: &Accept) -> Result<String, CallError> {
         let invitation = decode_invitation(&accept.invitation)?;
-        let agreement = match invitation.terms.as_ref().filter(|_| accept.agree) {
-            Some(terms) => Some(self.check_terms(terms, accept.without_names).await?),
-            None => None,
-        };
+        let mut agreed = None;
+        if accept.agree
+            && let Some(terms) = self.current_terms(&invitation).await
+        {
+            let agreement = self.check_terms(&terms, accept.without_names).await?;
+            let listing = Box::pin(self.plan_listing(&invitation.inviter, &agreement, &terms, accept)).await?;
+            agreed = Some((agreement, listing));
+        }
         let inviter = Peer {
             name: invitation.inviter,
             fingerprint: invitation.fingerprint,
@@ -305,7 +313,9 @@ impl Site {
         connect(&key.to_pkcs8(), &inviter, &invitation.secret).await?;
         self.forget_inherited_rules(&inviter.name).await?;
         self.change_sites(join).await?;
-        if let Some(agreement) = agreement {
+        if let Some((agreement, listing)) = agreed {
+            // First, so that a read-only project is never open once it has arrived.
+            Box::pin(self.apply_listing(by, &agreement.tenant, &listing)).await?;
             Box::pin(self.agree(&inviter.name, by, &agreement)).await?;
         }
         Ok(inviter.name)

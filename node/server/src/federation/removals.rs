@@ -1,9 +1,10 @@
 //! At the leader of a tenant's shard: evicts a peer's data, and finds the deletions that new rules would send.
 
-use waggle_domain::federation::{Action, Record, RecordKey, Share, Sharing, Terms};
+use waggle_domain::federation::{Action, Record, RecordKey, Share, Sharing, Terms, site_of};
 use waggle_domain::governance::policy::Pattern;
 use waggle_domain::query::federation::feed::Outbound;
 use waggle_domain::query::ownership::is_evicted;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::federation::{Deletions, Reply};
 use waggle_proto::wire::site::{Evict, Evicted};
 
@@ -18,30 +19,42 @@ const RECEIVE: Share = Share {
     transit: false,
 };
 
+/// Whether a peer has stored or repeated a memory that is still here.
+fn has_words_of(rows: TenantRows<'_>, record: &Record, peer: &str) -> bool {
+    let RecordKey::Memory(id) = record.key else {
+        return false;
+    };
+    let Some(memory) = rows.memory(id) else { return false };
+    let evidence = rows.evidence(id, usize::MAX);
+    let mut authors = evidence.iter().map(|(_, one)| &one.author).chain([&memory.author]);
+    authors.any(|author| site_of(author) == Some(peer))
+}
+
 impl Feed<'_> {
     /// Handles one page of the tenant's records.
     pub(super) async fn evict(&self, request: Evict) -> Result<Reply, CallError> {
         let pattern = Pattern::of_any_project(&request.pattern).map_err(|why| CallError::invalid("pattern", why))?;
         let read = self.read(move |_, rows, peer| {
             let selected = Sharing::from_rules([(pattern, RECEIVE)]);
-            let is_theirs =
-                |record: &&Record| rows.share_of(&selected, record).receive && is_evicted(rows, record, peer);
             let (records, next) = rows.records_after(request.after);
-            (
-                records
-                    .iter()
-                    .filter(is_theirs)
-                    .map(|record| record.key)
-                    .collect::<Vec<_>>(),
-                next,
-            )
+            let mut keys = Vec::new();
+            let mut kept = 0;
+            for record in records.iter().filter(|record| rows.share_of(&selected, record).receive) {
+                if is_evicted(rows, record, peer) {
+                    keys.push(record.key);
+                } else {
+                    kept += u64::from(has_words_of(rows, record, peer));
+                }
+            }
+            (keys, kept, next)
         });
-        let (keys, next) = read.await?;
+        let (keys, kept, next) = read.await?;
         let count = |is_counted: fn(&&RecordKey) -> bool| keys.iter().filter(is_counted).count() as u64;
         let evicted = Evicted {
             memories: count(|key| matches!(key, RecordKey::Memory(_))),
             turns: count(|key| matches!(key, RecordKey::Turn(_))),
             next,
+            kept,
         };
         if !request.dry_run && !keys.is_empty() {
             self.propose(&self.peer, Action::Evict(keys)).await?;

@@ -27,7 +27,7 @@ use crate::engine::Engine;
 use crate::error::CallError;
 
 /// How long a pull waits for a change. Below the timeout of a call between nodes.
-const WAIT_MAX: Duration = Duration::from_secs(2);
+pub(super) const WAIT_MAX: Duration = Duration::from_secs(2);
 /// How often a waiting pull checks for commits. This also batches a busy feed.
 const POLL_EVERY: Duration = Duration::from_millis(20);
 /// A peer's acknowledgement is written to the log at most this often.
@@ -48,6 +48,12 @@ impl Feed<'_> {
             Kind::Serve(request) => return self.serve(request).await,
             Kind::Merge(merge) => return self.merge(merge).await,
             Kind::Evict(request) => return self.evict(request).await,
+            Kind::OwedErasures(after) => return self.owed_erasures(&after).await,
+            Kind::Settle(settled) => {
+                self.propose(&self.peer, Action::Settle(convert::keys_of(&settled.keys)?))
+                    .await?
+            }
+            Kind::Erased(page) => return self.take_erasures(page).await,
             Kind::Deletions(request) => return self.deletions(request).await,
             Kind::NotReceiving(is_so) => self.note_not_receiving(is_so).await?,
             Kind::Install(policy) => reply.scanning = self.install(decode_policy(&policy)?).await?,
@@ -70,6 +76,7 @@ impl Feed<'_> {
                 let (mut feed, position) = self.read(status::feed).await?;
                 let stalled = self.site.stalls.observe(&self.tenant, &self.peer, position);
                 feed.outbound_lag_seconds = feed.outbound_lag_seconds.max(stalled.as_secs_f64());
+                feed.stalled_seconds = stalled.as_secs_f64();
                 reply.feed = Some(feed);
                 reply.projects = self.read(|_, rows, peer| status::named_projects(rows, peer)).await?;
             }
@@ -125,9 +132,7 @@ impl Feed<'_> {
 
     fn check_room(&self) -> Result<(), CallError> {
         if self.site.engine.has_no_room(self.shard) {
-            return Err(CallError::storage_full(
-                "the disks of the tenant's shard have reached their reserve",
-            ));
+            return Err(CallError::storage_full(waggle_federation::obstacle::DISK_FULL));
         }
         Ok(())
     }

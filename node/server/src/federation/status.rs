@@ -7,14 +7,15 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use waggle_domain::base::id::TenantId;
-use waggle_domain::base::scope::namespace_of;
+use waggle_domain::base::scope::{name_key, namespace_of};
 use waggle_domain::cluster::meta::{NodeId, NodeState};
-use waggle_domain::federation::{Peer, Sharing};
+use waggle_domain::federation::{Peer, Sharing, site_of};
 use waggle_domain::governance::policy::Policy;
 use waggle_domain::governance::repositories::{ALL, THIS_SITE};
 use waggle_domain::graph::attributes::Audience;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::query::federation::feed::Outbound;
+use waggle_domain::query::federation::foreign::of_third_sites;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_federation::invitation::show_fingerprint;
 use waggle_federation::tls::SiteKey;
@@ -119,6 +120,7 @@ impl Site {
                 rules: convert::rules(&ours.sharing),
                 sends_names: ours.sharing.sends_names(),
                 error,
+                peer_error: link.obstacles.get(tenant.as_str()).filter(|_| link.connected).cloned(),
                 ..reply.feed.unwrap_or_default()
             };
             overlap::describe(&mut feed, &ours, &peer.name, link, &reply.projects);
@@ -131,7 +133,9 @@ impl Site {
             (.., true) => "connected",
             _ => "disconnected",
         };
+        let is_restored = |tenant: &TenantId| directory.sharing(tenant, &peer.name).is_restored();
         site::Peer {
+            is_paused_by_restore: peer.paused && directory.tenants(&peer.name).iter().any(is_restored),
             name: peer.name.clone(),
             state: state.to_owned(),
             fingerprint: show_fingerprint(&peer.fingerprint),
@@ -189,13 +193,24 @@ pub(super) fn feed(engine: &Engine, rows: TenantRows<'_>, peer: &str) -> (site::
 pub(super) fn plan(rows: TenantRows<'_>, policy: Policy, peer: &str) -> Vec<site::Planned> {
     let sharing = Sharing::new(policy, peer);
     let mut planned = Vec::new();
+    let of_third_sites = of_third_sites(rows, peer);
     for project in rows.projects(usize::MAX) {
         let share = sharing.of_project(&project.name);
         let counters = &project.counters;
-        let mut memories = counters.memories();
+        let transit = if project.name.is_empty() {
+            sharing.of_team().transit || share.transit
+        } else {
+            share.transit
+        };
+        let withheld = of_third_sites.get(&name_key(&project.name)).filter(|_| !transit);
+        let (foreign_memories, foreign_turns) = withheld.copied().unwrap_or_default();
+        let mut memories = counters.memories().saturating_sub(foreign_memories);
         if project.name.is_empty() && sharing.of_team().send != share.send {
             let ids = rows.memories_of_project("", None, usize::MAX).into_iter();
-            let is_teams = |memory: &Memory| memory.attributes().audience("") == Audience::Team;
+            let is_teams = |memory: &Memory| {
+                let crosses = transit || site_of(&memory.author).is_none_or(|site| site == peer);
+                crosses && memory.attributes().audience("") == Audience::Team
+            };
             let lines = ids.filter_map(|(_, id)| rows.memory(id)).filter(is_teams).count() as u64;
             memories = memories.saturating_sub(lines);
             if !share.send {
@@ -213,7 +228,11 @@ pub(super) fn plan(rows: TenantRows<'_>, policy: Policy, peer: &str) -> Vec<site
                 project: project.name.clone(),
                 memories,
                 links: counters.links_total(),
-                turns: if share.turns { counters.turns } else { 0 },
+                turns: if share.turns {
+                    counters.turns.saturating_sub(foreign_turns)
+                } else {
+                    0
+                },
             });
         }
     }

@@ -35,6 +35,19 @@ fn set_administrator(policy: &mut Policy, id: &str, is_one: bool) {
     }
 }
 
+/// Gives a policy the list of projects that `given` has.
+pub(super) fn replace_list(policy: &mut Policy, given: &Policy) {
+    let is_other = |name: &String| name.split('.').next() != Some(SECTION);
+    policy.settings.retain(|name, _| is_other(name));
+    policy.texts.retain(|name, _| is_other(name));
+    policy
+        .settings
+        .extend(given.settings.clone().into_iter().filter(|(name, _)| !is_other(name)));
+    policy
+        .texts
+        .extend(given.texts.clone().into_iter().filter(|(name, _)| !is_other(name)));
+}
+
 impl Site {
     pub(super) async fn change_team(
         &self,
@@ -52,18 +65,8 @@ impl Site {
                 let given = file
                     .map_err(|problems| CallError::invalid("repositories", problems.join("; ")))?
                     .policy;
-                let is_other = |name: &String| name.split('.').next() != Some(SECTION);
-                let replace = |policy: &mut Policy| {
-                    policy.settings.retain(|name, _| is_other(name));
-                    policy.texts.retain(|name, _| is_other(name));
-                    policy
-                        .settings
-                        .extend(given.settings.clone().into_iter().filter(|(name, _)| !is_other(name)));
-                    policy
-                        .texts
-                        .extend(given.texts.clone().into_iter().filter(|(name, _)| !is_other(name)));
-                };
-                self.change_policy(by, tenant, replace).await
+                self.change_policy(by, tenant, |policy| replace_list(policy, &given))
+                    .await
             }
             Change::Promote(id) => {
                 let known = self

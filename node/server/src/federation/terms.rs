@@ -7,21 +7,25 @@ use waggle_domain::base::id::TenantId;
 use waggle_domain::base::owner::PERSONAL;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::cluster::meta::ShardId;
-use waggle_domain::federation::{Rules, Share, Sharing};
+use waggle_domain::federation::{Peer, Rules, Share, Sharing};
 use waggle_domain::governance::policy::{Pattern, Policies, Policy};
 use waggle_domain::governance::repositories::{ALL, Repositories};
 use waggle_domain::state::tables::typed;
-use waggle_federation::convert;
-use waggle_proto::wire::site::{Accept, Offer, Proposal, Shared, Terms};
+use waggle_federation::{Code, convert, invitation};
+use waggle_proto::wire::federation::call::Kind;
+use waggle_proto::wire::federation::{Invitation, Reply};
+use waggle_proto::wire::site::{Accept, Offer, Project, Proposal, Rule, Shared, Terms};
 
 use super::Site;
+use super::list::access_of;
 use crate::error::CallError;
 
 /// Checked terms.
 pub(super) struct Agreement {
-    tenant: TenantId,
+    pub(super) tenant: TenantId,
     rules: Rules,
     without_names: bool,
+    warnings: Vec<String>,
 }
 
 impl Agreement {
@@ -76,13 +80,21 @@ impl Site {
             self.check_shareable(&tenant, &pattern_of(name)?, true)?;
         }
         let mut names = BTreeSet::from_iter(proposal.patterns);
+        let mut warnings = Vec::new();
+        let mut listed = Vec::new();
         if proposal.team {
             let why = "this tenant has no list of shared projects; make one with `waggle project add`, or name them with --share";
-            let listed = list
+            let entries = list
                 .shared
                 .as_ref()
                 .filter(|listed| listed.iter().all(|entry| entry != "*"));
-            names.extend(listed.ok_or_else(|| CallError::invalid("team", why))?.iter().cloned());
+            for entry in entries.ok_or_else(|| CallError::invalid("team", why))? {
+                match self.usable(entry) {
+                    Ok(_) => listed.push(entry),
+                    Err(warning) => warnings.push(warning),
+                }
+            }
+            names.extend(listed.iter().copied().cloned());
             names.insert(ALL.to_owned());
         }
         let share = Share {
@@ -107,64 +119,226 @@ impl Site {
             if !covered.is_empty() && !alias.splitn(2, '=').any(is_restricted) {
                 aliases.push(alias.clone());
                 for name in others {
-                    sharing.set(pattern_of(name)?, Some(share));
+                    match self.usable(name) {
+                        Ok(pattern) => sharing.set(pattern, Some(share)),
+                        Err(warning) => warnings.push(warning),
+                    }
                 }
             }
         }
+        let (further_rules, rules): (Vec<Rule>, Vec<Rule>) = convert::rules(&sharing)
+            .into_iter()
+            .partition(|rule| rule.pattern.parse::<Pattern>().is_err());
         let mut terms = Terms {
             tenant: proposal.tenant,
-            rules: convert::rules(&sharing),
+            rules,
+            further_rules,
             aliases,
+            // Until then, a node of an earlier release may answer.
+            can_be_asked: self.engine.require_format(FormatVersion::EIGHTH).is_ok(),
             ..Terms::default()
         };
         let agreement = self.check_terms(&terms, proposal.without_names).await?;
-        let shared = self.preview_terms(peer, &agreement).await?;
+        let mut shared = self.preview_terms(peer, &agreement).await?;
         terms.memories = shared.outbound.iter().map(|planned| planned.memories).sum();
         terms.turns = shared.outbound.iter().map(|planned| planned.turns).sum();
-        Ok((
-            agreement,
-            Offer {
-                peer: peer.to_owned(),
-                terms: Some(terms),
-                shared: Some(shared),
-            },
-        ))
+        let agreed = self.under_terms(peer, &agreement);
+        if proposal.team {
+            terms.access = access_of(&agreed);
+        }
+        for name in listed.into_iter().filter(|name| crosses(&agreed, name)) {
+            terms.projects.push(Project {
+                name: name.clone(),
+                description: list.description(name).to_owned(),
+                is_read_only: false,
+            });
+        }
+        for rule in &terms.further_rules {
+            warnings.push(format!("{:?} crosses only with a site of data format 8", rule.pattern));
+        }
+        let offices = if proposal.team {
+            self.other_offices(&tenant, peer)
+        } else {
+            Vec::new()
+        };
+        warnings.extend(self.transit_advice(&tenant, peer, &offices, proposal.transit));
+        shared.warnings = warnings;
+        let offer = Offer {
+            peer: peer.to_owned(),
+            terms: Some(terms),
+            shared: Some(shared),
+            unreached_offices: if proposal.transit { Vec::new() } else { offices },
+            ..Offer::default()
+        };
+        Ok((agreement, offer))
+    }
+
+    /// A project's pattern, or the warning that it is left out.
+    fn usable(&self, name: &str) -> Result<Pattern, String> {
+        match pattern_of(name) {
+            Ok(pattern) if pattern.is_project_name() && self.engine.require_format(FormatVersion::EIGHTH).is_err() => {
+                Err(format!(
+                    "{name:?} does not cross, because a rule for such a name needs data format 8"
+                ))
+            }
+            Ok(pattern) => Ok(pattern),
+            Err(_) => Err(format!("{name:?} does not cross, because no share rule can name it")),
+        }
+    }
+
+    /// The peers that share the team's lines. A partner gets only projects.
+    fn other_offices(&self, tenant: &TenantId, peer: &str) -> Vec<String> {
+        let directory = self.directory();
+        let joined = directory
+            .sites
+            .peers
+            .iter()
+            .filter(|other| other.name != peer && !other.fingerprint.is_empty());
+        let offices = joined.filter(|other| directory.sharing(tenant, &other.name).of_team().receive);
+        offices.map(|other| other.name.clone()).collect()
+    }
+
+    fn transit_advice(&self, tenant: &TenantId, peer: &str, offices: &[String], has_transit: bool) -> Vec<String> {
+        let directory = self.directory();
+        let mut advice = Vec::new();
+        if !has_transit && !offices.is_empty() {
+            advice.push(format!(
+                "without --transit, {peer} gets nothing that was written in {}; invite it again with that flag, or later run \
+                 `waggle site transit PEER on` at both sites",
+                offices.join(" or ")
+            ));
+        }
+        for office in offices
+            .iter()
+            .filter(|office| !directory.sharing(tenant, office).of_team().transit)
+        {
+            advice.push(format!(
+                "{office} gets nothing that is written in {peer}, until you run `waggle site transit {office} on` here, and its \
+                 operator runs `waggle site transit {} on`",
+                directory.sites.name
+            ));
+        }
+        advice
+    }
+
+    /// Answers the holder of an invitation with what it would share by now.
+    pub(super) async fn present_terms(&self, secret: &[u8]) -> Result<Reply, CallError> {
+        let directory = self.refresh().await?;
+        let hash = invitation::hash(secret);
+        let now = self.engine.clock.wall();
+        let invited = directory
+            .sites
+            .peers
+            .iter()
+            .find(|peer| peer.invitation == hash && now < peer.invitation_expires);
+        // For a site that has joined, a secret alone is too little: it must use its key.
+        let Some(peer) = invited.filter(|peer| peer.fingerprint.is_empty()) else {
+            return Ok(super::refusal(Code::BadInvitation.into()));
+        };
+        let mut terms = Terms::default();
+        let tenants = directory.tenants(&peer.name);
+        if let Some(tenant) = tenants
+            .iter()
+            .find(|tenant| directory.sharing(tenant, &peer.name).is_offered())
+        {
+            let sharing = directory.sharing(tenant, &peer.name);
+            terms.tenant = tenant.to_string();
+            terms.rules = convert::rules(&Sharing::from_rules(sharing.to_rules()));
+            // What an exclusion names is none of the other site's business, and a rule that is missing says the same.
+            terms.rules.retain(|rule| rule.send || rule.receive);
+            terms.access = access_of(&sharing);
+            let plan = Kind::Plan(super::registry::encode_policy(&sharing.into_policy()));
+            terms.stored = self.at_leader(super::call(tenant, &peer.name, plan)).await?.planned;
+        }
+        Ok(Reply {
+            terms: Some(terms),
+            ..Reply::default()
+        })
+    }
+
+    /// An invitation's terms, without what its site has stopped sharing since. It stays as it is if that site does not answer.
+    pub(super) async fn current_terms(&self, invitation: &Invitation) -> Option<Terms> {
+        let mut terms = invitation.terms.clone()?;
+        let inviter = Peer {
+            fingerprint: invitation.fingerprint.clone(),
+            addresses: invitation.addresses.clone(),
+            ..Peer::default()
+        };
+        if !terms.can_be_asked {
+            return Some(terms);
+        }
+        let Ok(answer) = Box::pin(waggle_federation::ask_for_terms(&inviter, &invitation.secret)).await else {
+            terms.can_be_asked = false;
+            return Some(terms);
+        };
+        let theirs = Sharing::from_rules(answer.rules.iter().filter_map(|rule| convert::rule_of(rule).ok()));
+        terms.rules.retain(|rule| crosses(&theirs, &rule.pattern));
+        terms.further_rules.retain(|rule| crosses(&theirs, &rule.pattern));
+        terms.projects.retain(|project| crosses(&theirs, &project.name));
+        terms.stored = answer.stored;
+        if !terms.projects.is_empty() {
+            terms.access = answer.access;
+        }
+        Some(terms)
     }
 
     /// What accepting an invitation would mean here.
     pub(super) async fn show_terms(&self, accept: &Accept) -> Result<Offer, CallError> {
         let invitation = super::registry::decode_invitation(&accept.invitation)?;
         let mut offer = Offer {
-            peer: invitation.inviter,
+            peer: invitation.inviter.clone(),
             ..Offer::default()
         };
-        if let Some(terms) = invitation.terms {
-            let agreement = self.check_terms(&terms, accept.without_names).await?;
-            let mut shared = self.preview_terms(&offer.peer, &agreement).await?;
-            shared.warnings.extend(missing_entries(
-                &terms.tenant,
-                &self.repositories(&agreement.tenant).await?,
-                &agreement.rules,
-                &terms.aliases,
-            ));
-            offer.shared = Some(shared);
-            offer.terms = Some(terms);
+        let Some(mut terms) = self.current_terms(&invitation).await else {
+            return Ok(offer);
+        };
+        let agreement = self.check_terms(&terms, accept.without_names).await?;
+        let mut shared = self.preview_terms(&offer.peer, &agreement).await?;
+        let agreed = self.under_terms(&offer.peer, &agreement);
+        if terms.can_be_asked {
+            terms.stored.retain(|planned| match planned.project.as_str() {
+                ALL => agreed.of_team().receive,
+                project => agreed.of_project(project).receive,
+            });
+            terms.memories = terms
+                .stored
+                .iter()
+                .fold(0, |sum, planned| planned.memories.saturating_add(sum));
+            terms.turns = terms
+                .stored
+                .iter()
+                .fold(0, |sum, planned| planned.turns.saturating_add(sum));
         }
+        let listing = self.plan_listing(&offer.peer, &agreement, &terms, accept).await?;
+        shared.warnings.extend(agreement.warnings);
+        shared.warnings.extend(listing.warnings);
+        shared
+            .warnings
+            .extend(missing_entries(&terms.tenant, &listing.list, &agreed, &terms.aliases));
+        offer.added_projects = listing.added;
+        offer.kept_projects = listing.kept;
+        offer.shared = Some(shared);
+        offer.terms = Some(terms);
         Ok(offer)
     }
 
     pub(super) async fn check_terms(&self, terms: &Terms, without_names: bool) -> Result<Agreement, CallError> {
         self.engine.require_format(FormatVersion::SEVENTH)?;
-        if !(1..=Policy::VALUES_MAX / 2).contains(&terms.rules.len()) {
+        if !(1..=Policy::VALUES_MAX / 2).contains(&(terms.rules.len() + terms.further_rules.len())) {
             return Err(CallError::invalid(
                 "patterns",
                 format!("an invitation's terms have 1 to {} patterns", Policy::VALUES_MAX / 2),
             ));
         }
         let mut rules = Rules::new();
-        for rule in &terms.rules {
+        let mut warnings = Vec::new();
+        for rule in terms.rules.iter().chain(&terms.further_rules) {
+            pattern_of(&rule.pattern)?;
+            let Ok(pattern) = self.usable(&rule.pattern).map_err(|warning| warnings.push(warning)) else {
+                continue;
+            };
             rules.insert(
-                pattern_of(&rule.pattern)?,
+                pattern,
                 Share {
                     send: true,
                     receive: true,
@@ -172,9 +346,6 @@ impl Site {
                     transit: rule.transit,
                 },
             );
-        }
-        if rules.keys().any(Pattern::is_project_name) {
-            self.engine.require_format(FormatVersion::EIGHTH)?;
         }
         let tenant = super::tenant_of(&terms.tenant)?;
         let id = tenant.clone();
@@ -185,7 +356,8 @@ impl Site {
             .is_none()
         {
             let why = format!(
-                "it shares the tenant '{tenant}', which this site does not have; a shared tenant has the same ID at both sites"
+                "it shares the tenant '{tenant}', which this site does not have; a shared tenant has the same ID at both sites, so \
+                 run `waggle tenant create --tenant-id {tenant}`, and accept again"
             );
             return Err(CallError::invalid("invitation", why));
         }
@@ -193,18 +365,24 @@ impl Site {
             tenant,
             rules,
             without_names,
+            warnings,
         })
     }
 
+    /// This site's rules, once it has agreed.
+    pub(super) fn under_terms(&self, peer: &str, agreement: &Agreement) -> Sharing {
+        let mut sharing = self.directory().sharing(&agreement.tenant, peer);
+        // Joining drops the rules that a restored tenant has brought.
+        if self.directory().sites.peer(peer).is_none() {
+            sharing.clear();
+        }
+        agreement.apply_to(&mut sharing);
+        sharing
+    }
+
     async fn preview_terms(&self, peer: &str, agreement: &Agreement) -> Result<Shared, CallError> {
-        let is_new = self.directory().sites.peer(peer).is_none();
-        let change = |sharing: &mut Sharing| {
-            // Joining drops the rules that a restored tenant has brought.
-            if is_new {
-                sharing.clear();
-            }
-            agreement.apply_to(sharing);
-        };
+        let agreed = self.under_terms(peer, agreement);
+        let change = |sharing: &mut Sharing| sharing.clone_from(&agreed);
         self.change_rules(&agreement.tenant, peer, "", (true, false), change)
             .await
     }
@@ -216,13 +394,25 @@ impl Site {
         .await
     }
 
-    async fn repositories(&self, tenant: &TenantId) -> Result<Repositories, CallError> {
+    pub(super) async fn repositories(&self, tenant: &TenantId) -> Result<Repositories, CallError> {
         let tenant = self.directory().policies.get(tenant).cloned().unwrap_or_default();
         Ok(Repositories::of(&Policies {
             tenant,
             cluster: self.cluster_policy().await?,
         }))
     }
+}
+
+pub(super) fn path_of(entry: &str) -> &str {
+    entry.strip_suffix("/*").unwrap_or(entry)
+}
+
+/// Whether the rules let an entry of a list cross in any direction.
+pub(super) fn crosses(sharing: &Sharing, entry: &str) -> bool {
+    let share = Pattern::of_any_project(entry)
+        .ok()
+        .and_then(|pattern| sharing.covering(&pattern));
+    share.is_some_and(|share| share.send || share.receive) && !sharing.excludes(path_of(entry))
 }
 
 fn pattern_of(name: &str) -> Result<Pattern, CallError> {
@@ -240,10 +430,13 @@ fn quoted(name: impl ToString) -> String {
     format!("'{}'", name.to_string().replace('\'', r"'\''"))
 }
 
-/// The commands that give this site's people the same projects. Its list decides who reads their work, so no peer changes it.
-fn missing_entries(tenant: &str, list: &Repositories, rules: &Rules, aliases: &[String]) -> Vec<String> {
+/// The commands that give this site's people the projects that accepting does not list.
+fn missing_entries(tenant: &str, list: &Repositories, agreed: &Sharing, aliases: &[String]) -> Vec<String> {
     let mut warnings = Vec::new();
-    let names = rules.keys().map(Pattern::to_string);
+    let names = agreed
+        .rules()
+        .map(|(pattern, _)| pattern.to_string())
+        .filter(|name| crosses(agreed, name));
     let unlisted =
         Vec::from_iter(names.filter(|name| ![ALL, "*", "default"].contains(&name.as_str()) && !list.admits(name)));
     if !unlisted.is_empty() {

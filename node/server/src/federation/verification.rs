@@ -1,7 +1,7 @@
 //! Compares this site's copy of each peer's records with the peer's on a schedule. It reports and repairs nothing.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::sleep;
@@ -16,7 +16,7 @@ use super::{Site, call};
 use crate::error::CallError;
 use crate::jobs::{Job, Round};
 
-/// The first run comes early, so that a site which restarts often is verified too.
+/// The first run comes early, so that a site which restarts often is verified too. Differences are counted again as often.
 const FIRST_AFTER: Duration = Duration::from_secs(600);
 /// Time for changes in flight to arrive before a page is compared again.
 const RECHECK_AFTER: Duration = Duration::from_secs(2);
@@ -25,7 +25,6 @@ const IDLE_EVERY: Duration = Duration::from_secs(1);
 
 pub(super) struct Verification {
     site: Arc<Site>,
-    reported: BTreeSet<String>,
     waited: Duration,
 }
 
@@ -33,7 +32,6 @@ impl Verification {
     pub(super) const fn new(site: Arc<Site>) -> Self {
         Self {
             site,
-            reported: BTreeSet::new(),
             waited: Duration::ZERO,
         }
     }
@@ -45,9 +43,13 @@ impl Job for Verification {
     const WAITS_AT_START: bool = true;
 
     async fn run(&mut self, _: &mut Round) {
-        let Self { site, reported, waited } = self;
+        let Self { site, waited } = self;
         let (directory, leads) = (site.directory(), site.leads(ShardId::META));
-        for peer in reported.extract_if(.., |peer| !leads || directory.sites.peer(peer).is_none()) {
+        let reported = &site.engine.repair.differing_peers;
+        for (peer, _) in reported
+            .lock()
+            .extract_if(.., |peer, _| !leads || directory.sites.peer(peer).is_none())
+        {
             telemetry::set_differing(&peer, 0);
         }
         let Some(&interval) = site
@@ -59,12 +61,14 @@ impl Job for Verification {
             return;
         };
         *waited += IDLE_EVERY;
-        let due_after = if reported.is_empty() {
+        let differs = reported.lock().values().any(|count| *count > 0);
+        let due_after = if differs || reported.lock().is_empty() {
             interval.min(FIRST_AFTER)
         } else {
             interval
         };
-        if *waited < due_after {
+        let is_repaired = site.is_repaired.swap(false, Ordering::Relaxed);
+        if *waited < due_after && !(differs && is_repaired) {
             return;
         }
         *waited = Duration::ZERO;
@@ -79,8 +83,15 @@ impl Job for Verification {
                 }
             }
             if let Some(differing) = differing {
+                if differing > 0 {
+                    tracing::warn!(
+                        peer,
+                        differing,
+                        "records of a peer are missing or different here; run `waggle site verify`"
+                    );
+                }
                 telemetry::set_differing(peer, differing);
-                reported.insert(peer.clone());
+                reported.lock().insert(peer.clone(), differing);
             }
         }
     }

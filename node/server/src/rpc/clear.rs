@@ -10,6 +10,7 @@ use waggle_domain::base::id::LinkId;
 use waggle_domain::base::scope::{Scope, name_key};
 use waggle_domain::governance::permissions::Right;
 use waggle_domain::graph::memory::Memory;
+use waggle_domain::query::federation::foreign::{clear_warning, sites_losing};
 use waggle_domain::query::ownership::outlives_session;
 use waggle_domain::state::clear::{Clear, ClearTarget, Cleared};
 use waggle_domain::state::command::Command;
@@ -36,10 +37,24 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ClearRequest) -> Resul
         call.linearize().await?;
         let counted = target.clone();
         let counts = call.read(move |_, rows| Ok(counts(rows, &counted))).await?;
-        if request.dry_run {
-            return Ok(reply(counts, true));
+        let mut sites = Vec::new();
+        // A confined key sees no record of federation, and learns nothing of a scope that it cannot read.
+        if counts != Cleared::default() {
+            sites.extend(
+                call.unfiltered()
+                    .read(move |_, rows| Ok(sites_losing(rows, &target)))
+                    .await?,
+            );
         }
-        return Err(CallError::confirm_required(unconfirmed(&counts)));
+        if request.dry_run {
+            return Ok(ClearReply {
+                sites,
+                ..reply(counts, true)
+            });
+        }
+        let mut question = unconfirmed(&counts);
+        question.extend(clear_warning(&sites).map(|warning| format!(". {warning}")));
+        return Err(CallError::confirm_required(question));
     }
     let mut sum = Cleared::default();
     let mut from = None;
@@ -158,6 +173,7 @@ fn reply(counts: Cleared, dry_run: bool) -> ClearReply {
         evidence: counts.evidence,
         dry_run,
         receipt: counts.receipt,
+        sites: Vec::new(),
     }
 }
 
