@@ -45,9 +45,14 @@ pub fn wording_of(label: &str, content: &str) -> u64 {
     Fingerprint::of("section", &format!("{label}\0{content}")).0
 }
 
-/// The mark of a sentence, a heading or a tag that had a text which was erased.
+/// The mark of a sentence, a heading or a tag that had a text which was erased. Emphasis, punctuation and case do not count.
 pub fn mark_of_erased_text(project_key: &str, text: &str) -> ErasedId {
-    let words = Vec::from_iter(sentences::without_marker(text).split_whitespace());
+    let lower = sentences::without_marker(text).to_lowercase();
+    let mut words = Vec::from_iter(lower.split(|c: char| !c.is_alphanumeric()));
+    words.retain(|word| !word.is_empty());
+    if words.is_empty() {
+        words.extend(lower.split_whitespace());
+    }
     ErasedId::of_erased_text(project_key, &words.join(" "))
 }
 

@@ -111,3 +111,39 @@ fn two_sites_derive_the_same_ids_from_one_folder() {
     });
     assert_eq!(ours, theirs);
 }
+
+#[test]
+fn without_a_source_a_deletion_withholds_its_sentences_and_no_other_heading() {
+    let mut shard = Shard::new("");
+    shard.import(&[("a.md", OLD)]);
+    shard.delete(&shard.with("25"));
+    shard.import(&[("a.md", "# Bicycles\nUse the shed.\n# Pets\nDogs are welcome.\n")]);
+    assert_eq!(shard.texts(), ["a.md › Bicycles\nUse the shed.", PETS]);
+    shard.import(&[("a.md", "# Pets\nDogs are welcome. We have 25 days.\n")]);
+    assert_eq!(shard.texts(), [PETS]);
+}
+
+#[test]
+fn a_section_that_is_erased_in_the_trash_stays_out_of_an_older_export() {
+    let mut shard = Shard::new("wiki");
+    shard.import(&[("a.md", OLD)]);
+    shard.import(&[("a.md", NEW)]);
+    let days = shard.with("28");
+    shard.import(&[("a.md", "# Pets\nDogs are welcome.\n")]);
+    shard.erase(&days);
+    shard.import(&[("a.md", NEW)]);
+    assert_eq!(shard.texts(), [PETS]);
+}
+
+#[test]
+fn redaction_sees_across_paragraphs_and_ends_no_correction() {
+    let mut shard = Shard::new("wiki");
+    shard.import(&[("a.md", OLD)]);
+    shard.delete(&shard.with("25"));
+    shard.masked = Some("25");
+    shard.import(&[("a.md", OLD)]);
+    assert_eq!(shard.texts(), [PETS]);
+    shard.masked = Some("BEGIN\n\nsecret");
+    shard.import(&[("b.txt", "The key:\n\nBEGIN\n\nsecret\n\nKeep it.")]);
+    assert_eq!(shard.texts(), ["b.txt\nThe key:\n\n[masked]\n\nKeep it."]);
+}

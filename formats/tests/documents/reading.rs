@@ -146,3 +146,17 @@ fn a_draft_is_known_also_where_its_front_matter_has_a_mistake() {
     }
     assert!(!is_draft("a.md", "---\ndraft: false\n---\ndraft: true"));
 }
+
+#[test]
+fn doubled_percent_signs_are_a_comment_only_as_obsidian_writes_them() {
+    for (path, text) in [
+        ("a.md", "Run:\n\n    for %%f in (*.log) do del %%f"),
+        ("a.md", "Type %% once.\n\nThis stays.\n\nType %% again."),
+        ("a.docx", "Dear %%name%%, welcome."),
+    ] {
+        assert_eq!(sections(path, text), [format!("{path}\n{text}")]);
+    }
+    let hidden =
+        "Shown. %%secret\n\nsecret%%\n\nShown. %%secret%%\n\n%%\nsecret\n\nsecret\n%%\n\n- One\n    - Two %%secret%%";
+    assert!(!sections("a.md", hidden).concat().contains("secret"));
+}

@@ -8,6 +8,7 @@ use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, PairId, Principal, T
 use waggle_domain::base::kind::{Confidence, Kind, Origin, Relationship};
 use waggle_domain::base::statement::Statement;
 use waggle_domain::base::time::{Millis, Stamp};
+use waggle_domain::governance::erasure::{Erasure, Step, Target};
 use waggle_domain::graph::attributes::{facts, tags};
 use waggle_domain::graph::memory::{Memory, State, VectorDraft};
 use waggle_domain::graph::section::Place;
@@ -30,6 +31,8 @@ pub(super) struct Shard {
     pub(super) source: Source,
     /// The commands that were applied.
     pub(super) count: i64,
+    /// A word that redaction replaces.
+    pub(super) masked: Option<&'static str>,
     model: Model,
     tenant: TenantId,
 }
@@ -43,6 +46,7 @@ impl Shard {
                 folder: "laptop/wiki".to_owned(),
             },
             count: 0,
+            masked: None,
             model: Model::default(),
             tenant: tenant(),
         };
@@ -96,7 +100,13 @@ impl Shard {
         let mut commands = Vec::new();
         let mut reports = Vec::new();
         for (path, text) in files {
-            let page = Page::read(path, text, committed_at, self.now()).unwrap();
+            let mut page = Page::read(path, text, committed_at, self.now()).unwrap();
+            if let Some(word) = self.masked {
+                let Ok(()) = page.redact::<std::convert::Infallible>(|text| {
+                    *text = text.replace(word, "[masked]");
+                    Ok(())
+                });
+            }
             let plan = import.plan(&page).unwrap();
             commands.extend(plan.commands);
             reports.push(plan.report);
@@ -194,6 +204,11 @@ impl Shard {
             id: memory.id,
             expected_version: None,
         });
+    }
+
+    pub(super) fn erase(&mut self, memory: &Memory) {
+        let step = Step::Remove(vec![Target::Memory(memory.id)]);
+        self.correct(Command::Erasure(Box::new(Erasure { tenant: tenant(), step })));
     }
 
     /// Stores a note that supersedes the section.

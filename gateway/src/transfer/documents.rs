@@ -1,5 +1,6 @@
 //! Sends the pages of documents to the leader, which compares and stores them.
 
+use waggle_domain::cluster::meta::KeyScopes;
 use waggle_proto::wire::import_pages_reply::{Notice, Result as PageResult};
 use waggle_proto::wire::import_pages_request::File;
 use waggle_proto::wire::{ImportPagesReply, ImportPagesRequest};
@@ -56,6 +57,11 @@ pub(crate) async fn import(
         retries = 0;
         head.batch = reply.batch;
         results.extend(reply.results);
+    }
+    if !caller.scopes.contains(KeyScopes::GRAPH_READ) {
+        for notice in results.iter_mut().flat_map(|result| &mut result.notices) {
+            notice.current = None;
+        }
     }
     Ok(ImportPagesReply {
         results,

@@ -77,7 +77,7 @@ pub(crate) async fn run(
     }
     if dry_run {
         plan.changes.iter().for_each(|change| count(&mut done, change));
-        return Ok(done);
+        return Ok(as_readable_by(caller, done));
     }
     let mut steps = Steps {
         app,
@@ -92,7 +92,21 @@ pub(crate) async fn run(
             return Err(broken_off(call, &fault, made, plan.changes.len()));
         }
     }
-    Ok(steps.done)
+    Ok(as_readable_by(caller, steps.done))
+}
+
+/// A conflict quotes what is stored, which a key that only writes must not see.
+fn as_readable_by(caller: &Caller, mut done: VaultImported) -> VaultImported {
+    if !caller
+        .scopes
+        .contains(waggle_domain::cluster::meta::KeyScopes::GRAPH_READ)
+    {
+        for conflict in &mut done.conflicts {
+            conflict.base = None;
+            conflict.current = None;
+        }
+    }
+    done
 }
 
 fn warnings(plan: &Plan, is_for_team: bool) -> Vec<String> {

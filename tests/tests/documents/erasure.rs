@@ -82,6 +82,7 @@ async fn an_erased_text_stays_out_whatever_changes_around_it() -> Result<()> {
             "help.md",
             format!("# Late\nStay calm. {secret} Then wait.\n# Day\nAsk the desk.\n"),
         ),
+        ("bold.md", "- call **Zebulon Quist**\n  at home\n".to_owned()),
         ("moved/new.md", format!("Stay calm.\n\n- {secret}\n")),
     ] {
         office.write(&format!("wiki/{path}"), page)?;
@@ -144,5 +145,82 @@ async fn an_erased_heading_takes_its_text_only_while_the_file_has_it() -> Result
         assert!(!office.everything().await?.contains("Zebulon"));
         assert_eq!(office.id_of("Ask at the desk").await.is_ok(), is_there, "{heading}");
     }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_erased_text_stays_out_where_sentences_end_unusually() -> Result<()> {
+    let office = Office::start().await?;
+    let runbook = "Stop first. Then ask\nZebulon to run:\n```\nhalt\n```\n";
+    office.write("wiki/run.md", runbook)?;
+    office.write("wiki/help.md", "Call Dr. Quist at home. Then wait.")?;
+    office.import("wiki").await?;
+    let edit = json!({"node_id": office.id_of("Quist").await?, "content": "Call the doctor."});
+    office.ben.tool("update_node", edit).await?;
+    for name in ["Dr. Quist", "Zebulon"] {
+        office.erase("--stdin", name).await?;
+    }
+    office.write("wiki/run.md", runbook.replace("halt", "reboot"))?;
+    office.import("wiki").await?;
+    let left = office.everything().await?;
+    assert!(!left.contains("Quist") && !left.contains("Zebulon"), "{left}");
+    assert!(left.contains("Then wait.") && left.contains("reboot"), "{left}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_takeover_keeps_no_words_of_an_erased_importer() -> Result<()> {
+    let office = Office::start().await?;
+    office.write("wiki/days.md", "We have 25 days a year. Ask early. Mine: Zanzibar.")?;
+    attempt(office.waggle(&office.cara, "import --documents --project handbook wiki")?).await?;
+    let section = office
+        .ben
+        .get(&format!("/api/graph/nodes/{}", office.id_of("Zanzibar").await?))
+        .await?;
+    office.write("wiki/days.md", "We have 25 days a year. Ask early.")?;
+    office.import_as(&office.ben, "wiki").await?;
+    office
+        .erase(&format!("--author {}", text(&section, "/author")), "")
+        .await?;
+    assert_eq!(office.texts().await?, ["days.md\nWe have 25 days a year. Ask early."]);
+    assert!(!office.everything().await?.contains("Zanzibar"));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_conflict_quotes_nothing_to_a_key_that_only_writes() -> Result<()> {
+    let office = Office::start().await?;
+    let writer = office.operator.issue("Job", json!({"scopes": ["graph:write"]})).await?;
+    let page = |text: &str| json!({"project": "handbook", "folder": "wiki", "files": [{"path": "a.md", "text": text}]});
+    office
+        .cara
+        .call("POST /api/sources/import", page("The code is 4711."))
+        .await?;
+    let mut outdated = page("");
+    outdated["modified_at"] = json!("2020-01-01");
+    let report = writer.call("POST /api/sources/import", outdated).await?.to_string();
+    assert!(report.contains("both_changed") && !report.contains("4711"), "{report}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_page_returns_with_its_edits_after_a_part_was_restored() -> Result<()> {
+    let office = Office::start().await?;
+    let page = "# Days\nWe have 25 days.\n# Pets\nDogs are welcome.\n";
+    office.write("wiki/a.md", page)?;
+    office.import("wiki").await?;
+    let pets = office.id_of("Dogs").await?;
+    let edit = json!({"node_id": office.id_of("25").await?, "content": "We have 26 days."});
+    office.ben.tool("update_node", edit).await?;
+    office.write("wiki/a.md", format!("---\ndraft: true\n---\n{page}"))?;
+    office.import("--yes wiki").await?;
+    assert!(office.texts().await?.is_empty());
+    office.ben.call("POST /api/trash/restore", json!({"id": pets})).await?;
+    office.write("wiki/a.md", page)?;
+    office.import("wiki").await?;
+    assert_eq!(
+        office.texts().await?,
+        ["We have 26 days.", "a.md › Pets\nDogs are welcome."]
+    );
     Ok(())
 }

@@ -179,3 +179,26 @@ async fn a_cleared_project_starts_anew_and_a_returning_page_meets_the_present_ru
     assert!(texts.contains("for your days") && !texts.contains("zq4711"), "{texts}");
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn corrections_follow_their_sections_when_a_page_is_split() -> Result<()> {
+    let office = Office::start().await?;
+    let staying = "# Days\nWe have 25 days.\n";
+    let moving = "# Parking\nIt costs 40 euros.\n# Pets\nDogs are welcome.\n";
+    office.write("wiki/a.md", format!("{staying}{moving}"))?;
+    office.import("wiki").await?;
+    let edit = json!({"node_id": office.id_of("40 euros").await?, "content": "It costs 55 euros."});
+    office.ben.tool("update_node", edit).await?;
+    let deletion = json!({"node_id": office.id_of("Dogs").await?});
+    office.ben.tool("delete_node", deletion).await?;
+    office.write("wiki/a.md", staying)?;
+    office.write("wiki/b.md", moving)?;
+    for _ in 0..2 {
+        office.import("wiki").await?;
+        assert_eq!(
+            office.texts().await?,
+            ["It costs 55 euros.", "a.md › Days\nWe have 25 days."]
+        );
+    }
+    Ok(())
+}

@@ -57,6 +57,7 @@ pub(super) fn import(
     let mut tally = Tally::new(request.dry_run);
 
     let mut missing = Missing::default();
+    let mut new_pages = 0;
     if is_named {
         let stored = sources.pages(true)?;
         match chosen.pages.as_mut_slice() {
@@ -65,8 +66,19 @@ pub(super) fn import(
             _ => {}
         }
         confirm(request, &sources, &chosen.pages, &stored, &missing, progress)?;
+        let paths = BTreeSet::from_iter(stored.pages.iter().map(|page| &page.path));
+        chosen.pages.sort_by_key(|file| paths.contains(&file.path));
+        new_pages = chosen.pages.partition_point(|file| !paths.contains(&file.path));
     }
-    send(request, &sources, &chosen.pages, &missing, &mut tally, progress)?;
+    send(
+        request,
+        &sources,
+        &chosen.pages,
+        new_pages,
+        &missing,
+        &mut tally,
+        progress,
+    )?;
     missing.pages.retain(|key, _| !tally.renamed.contains_key(key));
     if !request.dry_run {
         progress.step("moving missing pages to the trash", None);
@@ -146,7 +158,7 @@ fn confirm(
         ..*request
     };
     let mut tally = Tally::new(true);
-    send(&trial, sources, files, missing, &mut tally, progress)?;
+    send(&trial, sources, files, 0, missing, &mut tally, progress)?;
     let going = missing
         .pages
         .keys()
@@ -170,10 +182,12 @@ fn confirm(
         .into())
 }
 
+/// The first `new_pages` are stored before any other is planned, so that a correction can follow its section into one of them.
 fn send(
     request: &Request<'_>,
     sources: &Sources<'_>,
     files: &[File],
+    new_pages: usize,
     missing: &Missing,
     tally: &mut Tally,
     progress: &Progress,
@@ -189,7 +203,8 @@ fn send(
             }
             Err(error) => tally.add_unread(&file.path, &error),
         }
-        let is_full = batch.len() >= FILES_ENOUGH || bytes >= BYTES_ENOUGH || number + 1 == files.len();
+        let is_full =
+            batch.len() >= FILES_ENOUGH || bytes >= BYTES_ENOUGH || [new_pages, files.len()].contains(&(number + 1));
         if is_full && !batch.is_empty() {
             let body = json!({
                 "files": std::mem::take(&mut batch),

@@ -119,8 +119,9 @@ pub(crate) fn without(rows: TenantRows<'_>, sources: &Sources, erased: &Contribu
     if !sections::belongs_to_project(rows, sources) {
         return remainder(rows, sources, erased, &inherited);
     }
-    // Its first wording is the source's, whoever imported that.
-    let later = Contribution::new(erased.edits.clone(), erased.evidence.clone(), false);
+    // A wording of the source stays, whoever imported it.
+    let is_origin = erased.is_origin && !sections::began_in_source(sources);
+    let later = Contribution::new(erased.edits.clone(), erased.evidence.clone(), is_origin);
     let mut left = remainder(rows, sources, &later, &inherited);
     sections::without_importer(rows, sources, erased, &mut left);
     left

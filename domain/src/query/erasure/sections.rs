@@ -24,6 +24,12 @@ pub(super) fn is_projects_text(rows: TenantRows<'_>, sources: &Sources) -> bool 
     belongs_to_project(rows, sources) && Place::of(memory).is_some_and(|place| !place.is_edited(memory))
 }
 
+/// Whether the source has had its first wording. One that was taken over may have begun with somebody's own words.
+pub(super) fn began_in_source(sources: &Sources) -> bool {
+    let mut of_keeper = sources.all.iter().filter(|source| is_keeper(&source.evidence.author));
+    of_keeper.any(|source| source.quotes(sources.first_wording()))
+}
+
 /// Completes what remains of such a section: it keeps its place and its file's words, and loses the erased names.
 pub(super) fn without_importer(rows: TenantRows<'_>, sources: &Sources, erased: &Contribution, left: &mut Remainder) {
     let old = &sources.memory;
@@ -56,15 +62,24 @@ impl Search<'_> {
         }
         let earlier = sources.versions.iter().map(|version| &version.content);
         let mut parts = Vec::from_iter(own_texts(memory));
+        parts.push(&memory.source_prompt);
+        let mut spanning = Vec::new();
         for content in earlier.chain([&memory.content]) {
             let (label, body) = content.split_once('\n').unwrap_or(("", content));
             parts.extend(label.split(" › "));
             parts.extend(body.lines());
-            parts.extend(sentences::ranges(body).into_iter().filter_map(|range| body.get(range)));
+            for prose in between_frames(body) {
+                parts.extend(
+                    sentences::ranges(prose)
+                        .into_iter()
+                        .filter_map(|range| prose.get(range)),
+                );
+            }
+            spanning.extend(self.spanned_sentences(body));
         }
         let project = memory.scope.project_key();
         let mut marks = Vec::new();
-        for part in parts.into_iter().filter(|part| self.matches(part)) {
+        for part in parts.into_iter().filter(|part| self.matches(part)).chain(spanning) {
             marks.push(mark_of_erased_text(&project, part));
         }
         // A text that spans sentences is in none of them, so all of the section stays out.
@@ -83,6 +98,44 @@ impl Search<'_> {
         marks.retain(|mark| !rows.is_erased(*mark));
         (!marks.is_empty()).then_some(Target::Marks(marks))
     }
+
+    /// The sentences of each shortest run that has the text, such as a name with "Dr." in it.
+    fn spanned_sentences<'t>(&self, body: &'t str) -> Vec<&'t str> {
+        let ranges = sentences::ranges(body);
+        let has_text = |from: usize, to: usize| body.get(from..to).is_some_and(|text| self.matches(text));
+        let mut found = Vec::new();
+        let mut rest = ranges.as_slice();
+        while let Some(first) = rest.first().filter(|first| has_text(first.start, body.len())) {
+            let before_last = rest.partition_point(|last| !has_text(first.start, last.end));
+            let Some((run, after)) = rest.split_at_checked(before_last + 1) else {
+                break;
+            };
+            let end = run.last().map_or(0, |last| last.end);
+            let starts = run.partition_point(|one| has_text(one.start, end));
+            for range in run.iter().skip(starts.saturating_sub(1)) {
+                found.extend(body.get(range.clone()));
+            }
+            rest = after;
+        }
+        found
+    }
+}
+
+/// An import ends a sentence where code or a table starts, also without a blank line.
+fn between_frames(body: &str) -> Vec<&str> {
+    let mut all = vec![body];
+    let mut start = 0;
+    let mut at = 0;
+    for line in body.split_inclusive('\n') {
+        let own = line.trim_start_matches([' ', '\t', '>']);
+        if ["```", "~~~", "|"].iter().any(|frame| own.starts_with(frame)) {
+            all.extend(body.get(start..at));
+            start = at + line.len();
+        }
+        at += line.len();
+    }
+    all.extend(body.get(start..));
+    all
 }
 
 fn own_texts(memory: &Memory) -> impl Iterator<Item = &str> {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_domain::base::id::{ErasedId, MemoryId, Principal, TenantId};
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::removal::RemovalCause;
 use waggle_domain::graph::section::{Presence, SectionKey, SectionRow, mark_of_erased_text, page_of};
 use waggle_domain::state::sections::ChangeSections;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -139,9 +140,6 @@ impl<'a> Import<'a> {
     fn erased_elsewhere(&self) -> &[(SectionKey, SectionRow)] {
         self.erased_elsewhere.get_or_init(|| {
             let mut all = Vec::new();
-            if self.rows.retention().erasures == 0 {
-                return all;
-            }
             let is_erased = |(key, row): &&(SectionKey, SectionRow)| {
                 row.presence != Presence::Live && withdrawal(self.rows, key.memory) == Some(Correction::Erased)
             };
@@ -204,9 +202,15 @@ impl<'a> Import<'a> {
         for (key, row) in self.rows.sections(&self.project, Some(source), Some(page)) {
             all.extend(Known::of_row(self.rows, key, &row, self.now).filter(|known| !self.claimed.contains(&known.id)));
         }
-        let has_live = all.iter().any(Known::is_live);
+        // Somebody may have restored a part of it, or its return was interrupted.
+        let is_back = |id| {
+            self.rows
+                .removal(id)
+                .is_some_and(|removal| removal.cause == RemovalCause::Restored)
+        };
+        let has_stayed = all.iter().any(|known| known.is_live() && !is_back(known.id));
         let last_batch = all.iter().filter_map(|known| known.trashed_in).max();
-        let returns = self.source.is_named() && !has_live;
+        let returns = self.source.is_named() && !has_stayed;
         all.retain(|known| known.trashed_in.is_none() || (returns && known.trashed_in == last_batch));
         all
     }
@@ -286,7 +290,9 @@ impl<'a> Import<'a> {
         let stored = BTreeSet::from_iter(live.flat_map(|known| &known.place.units).map(|digest| essence(*digest)));
         for index in matching.unsettled() {
             let known = &matching.known[index];
-            if known.correction != Some(Correction::Erased) {
+            // Only a source with a name ends a deletion by changing the text.
+            let stays_deleted = known.correction == Some(Correction::Deleted) && !self.source.is_named();
+            if known.correction != Some(Correction::Erased) && !stays_deleted {
                 continue;
             }
             let id = known.id;
@@ -307,9 +313,6 @@ impl<'a> Import<'a> {
 
     /// Leaves out the sections that would repeat an erased heading, table header, status or name. Those are in no unit's digest.
     fn withhold_below_erased(&self, page: &Page, matching: &mut Matching<'_>, report: &mut PageReport) {
-        if self.rows.retention().erasures == 0 {
-            return;
-        }
         let units = matching.units;
         let is_marked = |text: &str| self.is_marked(text);
         let has_marked_label = Vec::from_iter(units.labels.iter().map(|label| label.split(" › ").any(is_marked)));
@@ -320,7 +323,7 @@ impl<'a> Import<'a> {
         withhold_marked(&marked, matching, report);
     }
 
-    fn is_marked(&self, text: &str) -> bool {
+    pub(super) fn is_marked(&self, text: &str) -> bool {
         !text.is_empty() && self.rows.is_erased(mark_of_erased_text(&self.project, text))
     }
 }

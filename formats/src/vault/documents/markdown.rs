@@ -5,9 +5,10 @@ use std::sync::LazyLock;
 
 use pulldown_cmark::{CodeBlockKind, Event, Options, Parser, Tag, TagEnd};
 use regex::Regex;
+use waggle_domain::graph::section::sentences;
 
 use super::html;
-use super::page::{Block, Outline};
+use super::page::{Block, Outline, Syntax};
 
 /// The comments of HTML, MDX, Hugo, Obsidian and Liquid.
 const COMMENTS: [(&str, &str); 6] = [
@@ -54,8 +55,9 @@ enum Special {
     Html,
 }
 
-pub(super) fn read(text: &str, is_mdx: bool, outline: &mut Outline) {
-    let text = without_comments(text, &mut outline.warnings);
+pub(super) fn read(text: &str, syntax: Syntax, outline: &mut Outline) {
+    let is_mdx = syntax == Syntax::Mdx;
+    let text = without_comments(text, syntax, &mut outline.warnings);
     let text = EMBEDDED.replace_all(&text, "$1");
     let mut done = 0;
     for (special, range) in specials(&text) {
@@ -191,7 +193,7 @@ pub(super) fn table(source: &str) -> Block {
 }
 
 /// Code keeps its comments. One that has blank lines goes whole, although Markdown may show a part of it.
-fn without_comments(text: &str, warnings: &mut Vec<String>) -> String {
+fn without_comments(text: &str, syntax: Syntax, warnings: &mut Vec<String>) -> String {
     if !COMMENTS.iter().any(|(opening, _)| text.contains(opening)) {
         return text.to_owned();
     }
@@ -217,8 +219,7 @@ fn without_comments(text: &str, warnings: &mut Vec<String>) -> String {
         let next_code = code.get(code.partition_point(|range| range.end <= at));
         let (before, rest) = text.split_at(at);
         let is_line_start = before.trim_end_matches(' ').ends_with('\n') || before.is_empty();
-        // Otherwise it is a percent sign that a template has doubled.
-        let is_percent = opening == "%%" && !is_line_start && !before.ends_with(' ');
+        let is_percent = opening == "%%" && (syntax == Syntax::Converted || !opens_obsidian_comment(before, rest));
         if at < done || is_percent || next_code.is_some_and(|range| range.contains(&at)) {
             continue;
         }
@@ -235,4 +236,20 @@ fn without_comments(text: &str, warnings: &mut Vec<String>) -> String {
         done = end;
     }
     kept + text.get(done..).unwrap_or_default()
+}
+
+/// Templates and batch files double a percent sign too. `rest` starts with the two signs.
+fn opens_obsidian_comment(before: &str, rest: &str) -> bool {
+    let line_start = before.rsplit('\n').next().unwrap_or_default();
+    let is_indented = line_start.starts_with("    ") || line_start.starts_with('\t');
+    let own = line_start.trim_start();
+    if own.is_empty() {
+        return true;
+    }
+    let is_code = is_indented && sentences::without_marker(own) == own;
+    let mut parts = rest.splitn(3, "%%").skip(1);
+    let is_in_paragraph = !parts.next().unwrap_or_default().contains("\n\n");
+    let after = parts.next().unwrap_or_default();
+    let ends_line = after.lines().next().unwrap_or_default().trim().is_empty();
+    before.ends_with(' ') && !is_code && (is_in_paragraph || ends_line)
 }

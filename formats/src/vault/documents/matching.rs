@@ -94,11 +94,11 @@ impl<'a> Matching<'a> {
     pub(super) fn anchor(&mut self) {
         let mut waiting = self.unsettled();
         waiting.retain(|index| !self.known[*index].is_earlier);
-        // What was merged into its twin must not take the twin's place.
+        // What was merged into its twin must not take the twin's place. Nor must what a peer has erased and stored clean.
         waiting.sort_by_key(|index| {
             let known = &self.known[*index];
             (
-                known.correction == Some(Correction::Merged),
+                matches!(known.correction, Some(Correction::Merged | Correction::Erased)),
                 known.place.position,
                 known.id,
             )
@@ -206,9 +206,11 @@ impl<'a> Matching<'a> {
     /// Finds for each new section the stored one that it revises, among those that `may_pair`.
     pub(super) fn pair(&mut self, may_pair: impl Fn(&Known) -> bool) {
         let is_open = |index: &usize| !self.known[*index].is_outgrown() && may_pair(&self.known[*index]);
-        let open = BTreeSet::from_iter(self.unsettled().into_iter().filter(is_open));
+        let mut open = BTreeSet::from_iter(self.unsettled().into_iter().filter(is_open));
         self.pair_by_units(&open);
         self.pair_by_place(&open, true);
+        // Under another heading and in other words, nothing says that this is the text which somebody has withdrawn.
+        open.retain(|index| self.known[*index].memory.is_some());
         self.pair_by_place(&open, false);
     }
 

@@ -5,6 +5,7 @@ use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
 
 use super::front::Front;
+use super::units::Units;
 use super::{markdown, markup};
 use crate::vault::note::Note;
 use crate::vault::{FILE_BYTES_MAX, archive, document_path};
@@ -17,6 +18,8 @@ const STATUS_BYTES_MAX: usize = 80;
 pub enum Syntax {
     Markdown,
     Mdx,
+    /// The Markdown of a converter.
+    Converted,
     ReStructuredText,
     AsciiDoc,
     Plain,
@@ -27,7 +30,8 @@ impl Syntax {
     pub fn of(path: &str) -> Option<Self> {
         let (_, extension) = path.rsplit_once('.')?;
         Some(match extension.to_ascii_lowercase().as_str() {
-            "md" | "markdown" | "docx" | "odt" | "html" | "htm" => Self::Markdown,
+            "md" | "markdown" => Self::Markdown,
+            "docx" | "odt" | "html" | "htm" => Self::Converted,
             "mdx" => Self::Mdx,
             "rst" => Self::ReStructuredText,
             "adoc" | "asciidoc" => Self::AsciiDoc,
@@ -157,6 +161,8 @@ pub struct Page {
     pub(super) valid_from: Option<Millis>,
     pub(super) valid_to: Option<Millis>,
     pub(super) parts: Vec<Part>,
+    /// The digests of its units before redaction, which are never stored.
+    pub(super) unmasked: Vec<u64>,
     pub(super) warnings: Vec<String>,
 }
 
@@ -171,14 +177,14 @@ impl Page {
         if text.contains('\0') {
             return Err("has a NUL character, so it is no text".to_owned());
         }
-        let whole = with_line_feeds(text);
+        let whole = without_colours(&with_line_feeds(text));
         let (front, body) = Front::split(path, &whole, syntax);
         let mut outline = Outline::default();
         if [".docx", ".odt"].iter().any(|end| path.to_lowercase().ends_with(end)) {
             outline.paragraphs(&front.title_block().join("\n\n"));
         }
         match syntax {
-            Syntax::Markdown | Syntax::Mdx => markdown::read(body, syntax == Syntax::Mdx, &mut outline),
+            Syntax::Markdown | Syntax::Mdx | Syntax::Converted => markdown::read(body, syntax, &mut outline),
             Syntax::ReStructuredText => markup::read_restructured(body, &mut outline),
             Syntax::AsciiDoc => markup::read_asciidoc(body, &mut outline),
             Syntax::Plain => outline.paragraphs(&body.replace('\u{c}', "\n\n")),
@@ -213,29 +219,46 @@ impl Page {
             valid_from: fields.valid_from,
             valid_to: fields.valid_to,
             parts,
+            unmasked: Vec::new(),
             warnings,
         })
     }
 
-    /// Every text that may be stored, for redaction. Whole blocks are given, so that no rule misses what a division would cut.
-    pub fn texts_mut(&mut self) -> Vec<&mut String> {
-        let mut all = vec![
+    /// Gives `mask` every text that may be stored.
+    pub fn redact<E>(&mut self, mut mask: impl FnMut(&mut String) -> Result<(), E>) -> Result<(), E> {
+        self.unmasked = Units::of(self).all.iter().map(|unit| unit.digest).collect();
+        let fields = [
             &mut self.path,
             &mut self.title,
             &mut self.status,
             &mut self.source_prompt,
         ];
-        all.extend(&mut self.tags);
-        for part in &mut self.parts {
-            all.extend(&mut part.headings);
-            for block in &mut part.blocks {
-                all.push(&mut block.text);
-                if let Some(frame) = &mut block.frame {
-                    all.extend([&mut frame.before, &mut frame.after]);
-                }
-            }
+        for text in fields.into_iter().chain(&mut self.tags) {
+            mask(text)?;
         }
-        all
+        for part in &mut self.parts {
+            for heading in &mut part.headings {
+                mask(heading)?;
+            }
+            let mut blocks = Vec::new();
+            // Paragraphs go together, because a secret such as a PGP key has blank lines.
+            for run in part.blocks.chunk_by_mut(|a, b| a.frame.is_none() && b.frame.is_none()) {
+                let whole = Vec::from_iter(run.iter().map(|block| block.text.as_str())).join("\n\n");
+                let mut masked = whole.clone();
+                mask(&mut masked)?;
+                if let Some(frame) = &mut run[0].frame {
+                    mask(&mut frame.before)?;
+                    mask(&mut frame.after)?;
+                    run[0].text = masked;
+                } else if masked != whole {
+                    blocks.extend(masked.split("\n\n").map(Block::prose));
+                    continue;
+                }
+                blocks.extend(run.iter_mut().map(std::mem::take));
+            }
+            part.blocks = blocks;
+        }
+        Ok(())
     }
 }
 
@@ -267,6 +290,20 @@ pub(super) fn earlier_note(path: &str, text: &str) -> Option<Note> {
 fn with_line_feeds(text: &str) -> String {
     let text = text.trim_start_matches('\u{feff}');
     text.replace("\r\n", "\n").replace('\r', "\n")
+}
+
+/// Output that was pasted from a terminal has its colour codes.
+fn without_colours(text: &str) -> String {
+    let mut pieces = text.split("\u{1b}[");
+    let mut plain = pieces.next().unwrap_or_default().to_owned();
+    for piece in pieces {
+        let after_numbers = piece.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';');
+        match after_numbers.strip_prefix(['m', 'K']) {
+            Some(rest) => plain.push_str(rest),
+            None => plain.extend(["\u{1b}[", piece]),
+        }
+    }
+    plain
 }
 
 /// A decision record has its status under a heading, or in a line near its start.
@@ -306,5 +343,13 @@ fn add_names(front: &Front, parts: &mut Vec<Part>) {
             headings: Vec::new(),
             blocks: vec![Block::prose(&text)],
         }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn colour_codes_are_no_text() {
+        assert_eq!(super::without_colours("\u{1b}[1;32mok\u{1b}[0m a[0m]"), "ok a[0m]");
     }
 }

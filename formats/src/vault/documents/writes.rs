@@ -1,24 +1,25 @@
 //! Turns the matching of a page into commands.
 
+mod changes;
+
 use std::collections::BTreeSet;
 
-use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, PairId, TenantId, derived_uuid};
-use waggle_domain::base::kind::{Confidence, Origin, Relationship};
+use waggle_domain::base::id::{EvidenceId, MemoryId, PairId, TenantId, derived_uuid};
+use waggle_domain::base::kind::{Confidence, Origin};
 use waggle_domain::base::scope::{Scope, namespace_of};
 use waggle_domain::base::statement::{Fingerprint, Statement};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::{MemoryAttributes, facts, tags};
-use waggle_domain::graph::memory::{ChangeReason, Memory, State, VectorDraft};
-use waggle_domain::graph::section::{Place, Presence, SectionKey, SectionRow, mark_of_erased_text, wording_of};
+use waggle_domain::graph::memory::{Memory, VectorDraft};
+use waggle_domain::graph::section::{Place, Presence, SectionKey, SectionRow, wording_of};
 use waggle_domain::state::command::{NewEvidence, NewMemory, Remember, UpdateMemory};
-use waggle_domain::state::sections::{ChangeSections, Ending, Revision};
+use waggle_domain::state::sections::{ChangeSections, Revision};
 use waggle_language::deleted::generations;
 use waggle_language::extract::RULES_VERSION;
 use waggle_language::read::{StatementInput, read_statement};
 
 use super::import::{Import, Notice, NoticeKind, PagePlan, PageReport};
-use super::inventory::origin_of;
-use super::known::{Correction, Known, is_pinned, withdrawal};
+use super::known::{Correction, Known, withdrawal};
 use super::matching::{Matching, Slot};
 use super::page::Page;
 use super::units::essence;
@@ -26,8 +27,6 @@ use crate::waggle::fields::derived;
 
 /// A command is closed once it has this many changes.
 const CHANGES_ENOUGH: usize = 200;
-/// The longest chain of replacements that is followed.
-const SUCCESSORS_MAX: usize = 1_000;
 
 /// A section is many statements, so it closes no memory by inference, and only equal text merges with it.
 pub fn as_section(statement: Statement) -> Statement {
@@ -108,8 +107,20 @@ pub(super) fn plan(
     report: PageReport,
 ) -> PagePlan {
     let known_of = |slot: &Slot| matching.known.get(slot.known?);
-    let is_same =
-        |slot: &Slot| known_of(slot).is_some_and(|known| known.place.units == matching.units.digests(&slot.units));
+    let is_same = |slot: &Slot| {
+        let Some(known) = known_of(slot) else { return false };
+        let stored = &known.place.units;
+        let present = matching.units.digests(&slot.units);
+        // A new redaction rule is no change of the file, so it ends no correction.
+        let is_only_masked = || {
+            let is_in_file = page.unmasked.windows(stored.len().max(1)).any(|run| run == stored);
+            is_in_file
+                && present
+                    .iter()
+                    .all(|unit| stored.contains(unit) || !page.unmasked.contains(unit))
+        };
+        *stored == present || (known.correction.is_some() && is_only_masked())
+    };
     let dropped = Vec::from_iter(matching.unsettled().into_iter().map(|index| &matching.known[index]));
     let has_changed = !matching.slots.iter().all(is_same) || dropped.iter().any(|known| !known.is_outgrown());
     let with_memory = matching.known.iter().filter(|known| known.memory.is_some());
@@ -159,8 +170,7 @@ impl<'w, 'a> Writer<'w, 'a> {
             project: import.source.project.clone(),
             ..page.scope.clone()
         };
-        let is_erased = |tag: &&String| import.rows.is_erased(mark_of_erased_text(&import.project, tag));
-        let allowed = page.tags.iter().filter(|tag| !is_erased(tag));
+        let allowed = page.tags.iter().filter(|tag| !import.is_marked(tag));
         Self {
             tags: allowed.map(|tag| tags::of_caller(tag)).collect(),
             next: empty_command(import.tenant(), scope),
@@ -258,7 +268,11 @@ impl<'w, 'a> Writer<'w, 'a> {
             content: section.content,
             kind: self.page.kind,
             tags: all,
-            source_prompt: self.page.source_prompt.clone(),
+            source_prompt: if self.import.is_marked(&self.page.source_prompt) {
+                String::new()
+            } else {
+                self.page.source_prompt.clone()
+            },
             metadata: String::new(),
             confidence: Confidence::Explicit,
             valid_from: self.page.valid_from.or(self.date.filter(is_valid)),
@@ -393,162 +407,6 @@ impl<'w, 'a> Writer<'w, 'a> {
             update.vector = Some(VectorDraft::Pending);
         }
         self.next.revised.push(Revision { update, evidence });
-        self.report.updated += 1;
-    }
-
-    /// The file has changed this very section.
-    fn replace(&mut self, known: &Known, section: Section) {
-        if !self.import.source.is_named() {
-            return self.replace_without_source(known, section);
-        }
-        match (known.correction, &known.memory) {
-            (None, Some(memory)) => self.revise(known, memory, section, true),
-            (Some(Correction::Edited), Some(memory)) => {
-                self.notice(NoticeKind::CorrectionEnded, known.id, Some(memory), Some(&section));
-                self.revise(known, memory, section, true);
-            }
-            (_, Some(memory)) => self.overrule(known, memory, section),
-            (_, None) => {
-                self.notice(NoticeKind::CorrectionEnded, known.id, None, Some(&section));
-                self.outgrow(known);
-                self.store(section, false);
-            }
-        }
-    }
-
-    /// Such an import overrules nobody.
-    fn replace_without_source(&mut self, known: &Known, section: Section) {
-        match (known.correction, &known.memory) {
-            (None, Some(memory)) if known.is_plain() => self.revise(known, memory, section, true),
-            (Some(Correction::Edited), Some(memory)) => {
-                self.notice(NoticeKind::BothChanged, known.id, Some(memory), Some(&section));
-                // It keeps the units that it was imported with, so that the next import sees the conflict too.
-                let mut kept = section;
-                kept.place.units = Vec::from_iter(known.place.units.iter().copied().take(Place::UNITS_MAX));
-                kept.place.revised_at = known.place.revised_at;
-                self.revise(known, memory, kept, false);
-            }
-            (Some(Correction::Deleted | Correction::Erased), _) => {
-                self.notice(NoticeKind::Withheld, known.id, None, None)
-            }
-            _ => {
-                self.drop_section(known);
-                self.store(section, false);
-            }
-        }
-    }
-
-    /// Stores the new text of a section that was retired or replaced, and ends what has replaced it.
-    fn overrule(&mut self, known: &Known, memory: &Memory, section: Section) {
-        let rows = self.import.rows;
-        self.import.overruled.insert(known.id);
-        let chain = std::iter::successors(Some(memory.clone()), |one| rows.resolved(one.superseded_by?));
-        let successors = Vec::from_iter(chain.skip(1).take(SUCCESSORS_MAX));
-        let is_current_note =
-            |last: &&Memory| last.state_at(self.import.now) != State::Closed && Place::of(last).is_none();
-        let correction = successors.last().filter(is_current_note);
-        let correction = correction.filter(|note| note.scope.project_key() == self.import.project);
-        let stands_for_another = |note: &Memory| {
-            let replaced = rows.targets(note.id, Relationship::Updates, SUCCESSORS_MAX).into_iter();
-            let mut others = replaced
-                .filter(|id| !self.import.overruled.contains(id))
-                .filter_map(|id| rows.memory(id));
-            others.any(|other| other.superseded_by == Some(note.id) && Place::of(&other).is_some())
-        };
-        let is_kept = correction.is_some() && successors.iter().any(stands_for_another);
-        let kind = if is_kept {
-            NoticeKind::CorrectionKept
-        } else {
-            NoticeKind::CorrectionEnded
-        };
-        self.notice(
-            kind,
-            correction.map_or(known.id, |note| note.id),
-            correction,
-            Some(&section),
-        );
-
-        let ending = correction.filter(|_| !is_kept);
-        let stored = self.store(section, known.is_pinned() || ending.is_some_and(is_pinned));
-        if let Some((note, section)) = ending.zip(stored) {
-            self.next.ended.push(Ending {
-                correction: note.id,
-                section,
-                link: LinkId::from_bytes(derived_uuid(self.import.now, &[&section.bytes(), &note.id.bytes()])),
-            });
-        }
-        self.remove(known);
-    }
-
-    /// The file no longer has this section.
-    fn drop_section(&mut self, known: &Known) {
-        let Some(memory) = &known.memory else {
-            return self.outgrow(known);
-        };
-        if self.import.source.is_named() {
-            if known.correction == Some(Correction::Edited) {
-                self.notice(NoticeKind::CorrectionEnded, known.id, Some(memory), None);
-            }
-            return self.remove(known);
-        }
-        if self.import.modified_at.is_some_and(|at| at < memory.recorded_at) {
-            return self.notice(NoticeKind::BothChanged, known.id, Some(memory), None);
-        }
-        // What somebody else has corrected, pinned or repeated stays, apart from the page.
-        let versions = self.import.rows.versions(memory.id, Memory::VERSIONS_KEPT_MAX as usize);
-        let is_repeated = versions.iter().any(|version| version.reason == ChangeReason::Merge);
-        let mut update = update_of(self.import, memory);
-        let mut all = facts::without(&memory.tags);
-        all.retain(|tag| !tags::is_of_place(tag));
-        update.tags = Some(all);
-        update.metadata = origin_of(memory).map(|origin| origin.removed());
-        if known.is_plain() && !is_repeated && memory.state_at(self.import.now) != State::Closed {
-            update.valid_to = Some(self.import.now.max(memory.valid_from.plus(1)));
-        }
-        self.next.revised.push(Revision { update, evidence: None });
-        self.report.updated += 1;
-    }
-
-    /// Its row goes too, so that its text would come back as the file has it, and without a correction.
-    fn remove(&mut self, known: &Known) {
-        if known.is_live() {
-            self.next.removed.push(known.id);
-            self.report.removed += 1;
-        }
-        self.next.rows.extend(known.row.as_ref().map(|(key, _)| (*key, None)));
-    }
-
-    /// Notes that the file has changed where a section was withdrawn. The row moves with its page, to keep what is left out.
-    fn outgrow(&mut self, known: &Known) {
-        let Some((old, row)) = &known.row else { return };
-        let source = self.import.source;
-        let place = Place {
-            source: source.digest(),
-            page: source.page_of(&self.page.file),
-            ..row.place.clone()
-        };
-        let key = SectionKey::new(&self.import.project, place.source, place.page, known.id);
-        let wanted = SectionRow {
-            place,
-            is_named: source.is_named(),
-            presence: Presence::Outgrown,
-        };
-        if *old != key && old.source == key.source {
-            self.next.rows.push((*old, None));
-        }
-        if *old != key || *row != wanted {
-            self.next.rows.push((key, Some(wanted)));
-        }
-    }
-
-    fn end_whole_note(&mut self, note: &Memory) {
-        let Some(origin) = origin_of(note) else { return };
-        let mut update = update_of(self.import, note);
-        if origin.owns(note) && note.state_at(self.import.now) != State::Closed {
-            update.valid_to = Some(self.import.now.max(note.valid_from.plus(1)));
-        }
-        update.metadata = Some(origin.removed());
-        self.next.revised.push(Revision { update, evidence: None });
         self.report.updated += 1;
     }
 }

@@ -114,6 +114,10 @@ impl Chosen {
         if self.pages.is_empty() && self.notes.iter().all(|(path, _)| path == BASE_PATH) {
             let mut report = serde_json::json!({});
             self.skipped.report(&mut report);
+            // Its last pages may have become drafts, which must leave the source.
+            if self.is_named && report["left_out"].is_object() {
+                return Ok(());
+            }
             let first = &report["skipped"][0];
             match (first["place"].as_str(), first["reason"].as_str()) {
                 (Some(place), Some(reason)) => bail!("it has no Markdown or text file to import; {place} {reason}"),

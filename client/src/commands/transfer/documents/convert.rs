@@ -1,5 +1,6 @@
 //! Reads Word, OpenDocument, HTML and PDF files through programs on this machine.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::path::Path;
 use std::time::Duration;
@@ -80,6 +81,40 @@ impl Converter {
         };
         let text = compact(&String::from_utf8(output).context("was not converted to text")?);
         ensure!(has_words(&text), NoText);
-        Ok(text)
+        Ok(match self {
+            Self::Pandoc(_) => text,
+            Self::PdfToText => dehyphenated(&text),
+        })
+    }
+}
+
+/// Joins the words that the end of a line divides. One that has the hyphen elsewhere in the text keeps it.
+fn dehyphenated(text: &str) -> String {
+    let is_boundary = |c: char| !c.is_alphanumeric() && c != '-';
+    let compounds = BTreeSet::from_iter(text.split(is_boundary).filter(|word| word.contains('-')));
+    let pieces = Vec::from_iter(text.split("-\n"));
+    let mut joined = String::new();
+    for (number, piece) in pieces.iter().enumerate() {
+        joined.push_str(piece);
+        let Some(next) = pieces.get(number + 1) else { break };
+        let start = piece.rsplit(is_boundary).next().unwrap_or_default();
+        let end = next.split(is_boundary).next().unwrap_or_default();
+        if !start.ends_with(char::is_alphabetic) || !end.starts_with(char::is_lowercase) {
+            joined.push_str("-\n");
+        } else if compounds.contains(format!("{start}-{end}").as_str()) {
+            joined.push('-');
+        }
+    }
+    joined.replace("\u{ad}\n", "")
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn divided_words_are_joined() {
+        assert_eq!(
+            super::dehyphenated("An on-call em-\nployee is on-\ncall 9-\n5 -\nor Mo-\nFr."),
+            "An on-call employee is on-call 9-\n5 -\nor Mo-\nFr."
+        );
     }
 }

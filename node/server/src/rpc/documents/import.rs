@@ -81,8 +81,7 @@ async fn plan(
             let deadline = Instant::now() + STEP_TIME;
             let now = engine.now(rows);
             let namespace = namespace_of(&source.project);
-            let mut name = source.name.clone();
-            if redact(engine, &policies, &namespace, vec![&mut name])? > 0 {
+            if is_masked(engine, &policies, &namespace, &source.name)? {
                 return Err(CallError::invalid(
                     "source",
                     "matches a redaction rule; choose another name",
@@ -118,25 +117,22 @@ async fn plan(
 /// A rule that refuses one page stops no other.
 fn read(engine: &Engine, policies: &Policies, namespace: &str, file: &File, now: Millis) -> Result<Page, String> {
     let mut page = Page::read(&file.path, &file.text, file.committed_at.map(Millis), now)?;
-    redact(engine, policies, namespace, page.texts_mut()).map_err(|error| error.to_string())?;
+    if covers(policies, namespace) {
+        let redacted = with_pass(engine, policies, |pass| {
+            page.redact(|text| pass.text(namespace, "its text", text).map(drop))
+        });
+        redacted.map_err(|error| error.to_string())?;
+    }
     Ok(page)
 }
 
-/// Returns the number of masked places.
-fn redact(
-    engine: &Engine,
-    policies: &Policies,
-    namespace: &str,
-    texts: Vec<&mut String>,
-) -> Result<usize, redaction::Error> {
+fn is_masked(engine: &Engine, policies: &Policies, namespace: &str, name: &str) -> Result<bool, redaction::Error> {
     if !covers(policies, namespace) {
-        return Ok(0);
+        return Ok(false);
     }
     with_pass(engine, policies, |pass| {
-        for text in texts {
-            pass.text(namespace, "its text", text)?;
-        }
-        Ok(pass.masked())
+        pass.text(namespace, "source", &mut name.to_owned())?;
+        Ok(pass.masked() > 0)
     })
 }
 

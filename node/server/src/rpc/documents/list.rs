@@ -3,10 +3,12 @@
 use std::sync::Arc;
 
 use waggle_domain::base::scope::name_key;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::section::Place;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::vault::documents::{Inventory, Source, sources};
 use waggle_proto::wire::list_sources_reply::{Page, Source as Listed};
-use waggle_proto::wire::{ListSourcesReply, ListSourcesRequest};
+use waggle_proto::wire::{self, ListSourcesReply, ListSourcesRequest};
 
 use crate::call::Call;
 use crate::engine::Engine;
@@ -20,7 +22,7 @@ pub(in crate::rpc) async fn handle(
     let source = super::source_of(&call, request.source)?;
     call.linearize().await?;
     let is_end_user = call.viewer.end_user.is_some();
-    call.read(move |_, rows| {
+    call.read(move |engine, rows| {
         let mut keys = match name_key(&source.project) {
             key if key.is_empty() && !request.lists_pages => rows.project_keys("", usize::MAX),
             key => vec![key],
@@ -28,8 +30,9 @@ pub(in crate::rpc) async fn handle(
         // The caller's view has every row of a section, but only the projects that they read.
         // Of the project for everybody, an end user reads only a part.
         keys.retain(|key| rows.project(key).is_some() && !(is_end_user && key.is_empty()));
-        Ok(match keys.first() {
-            Some(_) if request.lists_pages => pages_of(rows, &source),
+        Ok(match (keys.first(), request.page) {
+            (Some(_), Some(page)) => sections_of(rows, &source, page, engine.now(rows)),
+            (Some(_), None) if request.lists_pages => pages_of(rows, &source),
             _ => sources_of(rows, &keys),
         })
     })
@@ -74,4 +77,15 @@ fn pages_of(rows: TenantRows<'_>, source: &Source) -> ListSourcesReply {
     }
     reply.pages.sort_by(|a, b| a.path.cmp(&b.path));
     reply
+}
+
+fn sections_of(rows: TenantRows<'_>, source: &Source, page: u64, now: Millis) -> ListSourcesReply {
+    let stored = Inventory::of(rows, source).pages.remove(&page).unwrap_or_default();
+    let mut sections = Vec::from_iter(stored.sections.into_iter().filter_map(|id| rows.memory(id)));
+    // Before format 8 they had no positions, and were stored in their order.
+    sections.sort_by_cached_key(|memory| (Place::of(memory).map(|place| place.position), memory.recorded_at));
+    ListSourcesReply {
+        sections: sections.iter().map(|memory| wire::memory(memory, &[], now)).collect(),
+        ..ListSourcesReply::default()
+    }
 }

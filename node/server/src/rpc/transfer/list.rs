@@ -196,16 +196,21 @@ impl Page<'_> {
             ..Filter::current(self.now)
         };
         let (newest_first, limit) = (self.request.order() == Order::Newest, self.request.limit as usize);
+        let looked_at_max = if self.request.without_documents {
+            LOOKED_AT_MAX
+        } else {
+            limit
+        };
         let found = index.read().by_time_of(
             &self.request.authors,
             (&filter, self.rows.permissions()),
             newest_first,
             after,
-            limit + 1,
+            looked_at_max + 1,
         );
         let (mut reply, mut bytes) = (ListReply::default(), 0);
         for (count, (position, id)) in found.into_iter().enumerate() {
-            if self.is_full(count, bytes) {
+            if count == looked_at_max || self.is_full(reply.memories.len(), bytes) {
                 reply.next = after
                     .map(|position| position.to_be_bytes().to_vec())
                     .unwrap_or_default();
@@ -254,12 +259,8 @@ impl Page<'_> {
     }
 
     fn turns(&self, after: Option<TurnId>) -> ListReply {
-        let rows: Box<dyn Iterator<Item = Turn>> = match self.turns_of_session().or_else(|| self.turns_of_project()) {
-            Some(ids) => Box::new(
-                ids.into_iter()
-                    .filter(|id| Some(*id) > after)
-                    .filter_map(|id| self.rows.turn(id)),
-            ),
+        let rows: Box<dyn Iterator<Item = Turn>> = match self.turn_ids(after) {
+            Some(ids) => Box::new(ids.into_iter().filter_map(|id| self.rows.turn(id))),
             None => Box::new(paged(|last: Option<&Turn>| {
                 self.rows.turns_after(last.map(|one| one.id).or(after), TURNS_AT_ONCE)
             })),
@@ -280,6 +281,36 @@ impl Page<'_> {
             Some(bytes)
         };
         self.fill(rows, |turn| turn.id.bytes(), add)
+    }
+
+    /// Those that follow `after`. `None` if all turns must be walked over.
+    fn turn_ids(&self, after: Option<TurnId>) -> Option<Vec<TurnId>> {
+        if self.request.without_session {
+            let mut ids = self.turns_without_session();
+            ids.retain(|id| after.is_none_or(|last| *id < last));
+            return Some(ids);
+        }
+        let mut ids = self.turns_of_session().or_else(|| self.turns_of_project())?;
+        ids.retain(|id| Some(*id) > after);
+        Some(ids)
+    }
+
+    /// The newest first, and of each project about as many as a session may have.
+    fn turns_without_session(&self) -> Vec<TurnId> {
+        let all = || [vec![String::new()], self.rows.project_keys("", LOOKED_AT_MAX)].concat();
+        let mut ids = BTreeSet::new();
+        for key in self.scoped.projects().map_or_else(all, <[String]>::to_vec) {
+            if let Some(session) = self.rows.session(&key, "") {
+                let first = session.turn_count.saturating_sub(SESSION_TURNS_MAX as u32);
+                ids.extend(
+                    self.rows
+                        .turns_from(&key, "", first, usize::MAX)
+                        .into_iter()
+                        .map(|(_, id)| id),
+                );
+            }
+        }
+        ids.into_iter().rev().collect()
     }
 
     /// In id order. `None` if no project was named, or it has too many to list at once.
@@ -338,6 +369,7 @@ impl Page<'_> {
             || memory.scope.project_key().is_empty() && memory.attributes().audience("") == Audience::EndUsers;
         holds
             && (!self.request.for_end_users || reaches_end_users())
+            && !(self.request.without_documents && memory.attributes().is_document())
             && self.is_by(&memory.author.0)
             && self.filter.passes(memory)
             && self.scoped.holds(self.rows, memory)
