@@ -21,13 +21,15 @@ async fn a_period_lists_what_its_reader_may_see_with_an_import_as_one_line() -> 
     ben.store("hr", "A zebracorn gets a raise").await?;
     ben.store(".personal", "My zebracorn is ill").await?;
     for (project, word) in [("handbook", "setting"), ("hr", "zebracorn")] {
-        let files =
-            Vec::from_iter((0..30).map(|page| json!({"path": format!("{word}{page}.md"), "text": "It is on."})));
+        let files = Vec::from_iter(
+            (0..30).map(|page| json!({"path": format!("{word}{page}.md"), "text": "It is on in New York."})),
+        );
         let import = json!({"project": project, "source": "wiki", "files": files});
         ben.call("POST /api/sources/import", import).await?;
     }
 
     for question in [
+        json!({"query": "What is new?"}),
         json!({"query": "What is new this week?"}),
         json!({"query": "What did the submarines achieve today?"}),
         json!({"since": "2 days ago"}),
@@ -43,6 +45,14 @@ async fn a_period_lists_what_its_reader_may_see_with_an_import_as_one_line() -> 
     }
     let of_project = json!({"since": "2 days ago", "project": "sales"});
     assert!(!cara.agent("query_graph", of_project).await?.contains("imported"));
+
+    for (query, listed, left_out) in [
+        ("What's new in sales?", "1 February", "setting"),
+        ("What changed in the handbook this week?", "imported", "1 February"),
+    ] {
+        let news = cara.agent("query_graph", json!({"query": query})).await?;
+        assert!(news.contains(listed) && !news.contains(left_out), "{news}");
+    }
 
     // A question that has an answer keeps it.
     let answered = json!({"query": "When does the pilot start?", "since": "2 days ago"});

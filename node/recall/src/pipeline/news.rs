@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_domain::base::id::{Item, MemoryId, Principal};
 use waggle_domain::base::kind::Role;
+use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::change::{Change, ChangeKind};
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::state::curation::is_extracted;
 use waggle_language::text::cues::subject_terms;
+use waggle_language::text::word_terms;
 
 use super::request::{Context, Request};
 use super::result::{Body, Entry, Recall};
@@ -45,18 +47,61 @@ pub fn instead_of(source: Source<'_>, request: &Request, found: &Recall) -> Opti
         return None;
     }
     let cx = Context::new(source, request);
-    let has_subject = !subject_terms(&candidates::without_time_words(&cx)).is_empty();
+    let question = candidates::without_time_words(&cx);
+    let subject = subject_terms(&question);
     let is_unanswered = found.weak || found.period_only || found.entries.is_empty();
+    let asks_what_went_on = word_terms(&question).len() > subject.len();
+    // A handbook has any such word somewhere, and does not say what went on.
+    let best = found.entries.first().map(|entry| entry.hit.item);
+    let is_diverted = question.trim().contains(' ') && best.is_some_and(|item| source.index.read().is_section(item));
     let period = match cx.filter.period {
-        Some(period) if !has_subject || is_unanswered => period,
-        // Its words only ask what went on.
-        None if !has_subject && !cx.terms.is_empty() && is_unanswered => {
+        Some(period) => period,
+        None if asks_what_went_on && (is_unanswered || is_diverted) => {
             (request.now.plus(-USUAL_PERIOD), Millis(i64::MAX))
         }
-        _ => return None,
+        None => return None,
     };
+    if let Some(project) = named_project(&cx, &question) {
+        let mut narrowed = request.clone();
+        narrowed.scope.project = project;
+        let cx = Context::new(source, &narrowed);
+        // Without a period, the project's own page may well be what was asked for.
+        let is_own_page =
+            matches!(best, Some(Item::Memory(id)) if cx.memory(id).is_some_and(|memory| cx.is_in_scope(&memory)));
+        if is_own_page && !is_unanswered && cx.filter.period.is_none() {
+            return None;
+        }
+        return list(&cx, period, found);
+    }
+    if subject.is_empty() || (is_unanswered && cx.filter.period.is_some()) {
+        return list(&cx, period, found);
+    }
+    None
+}
+
+/// The searched project whose name is the question's whole subject.
+fn named_project(cx: &Context<'_>, question: &str) -> Option<String> {
+    let words = question
+        .split_whitespace()
+        .map(|word| word.trim_matches(|c: char| !c.is_alphanumeric()));
+    let subject = Vec::from_iter(words.filter(|word| !subject_terms(word).is_empty()));
+    let key = name_key(&subject.join(" "));
+    if key.is_empty() || !cx.projects.have(&key) {
+        return None;
+    }
+    let filter = Filter {
+        projects: Some(vec![key.clone()]),
+        tenant_wide: false,
+        period: None,
+        ..cx.filter.clone()
+    };
+    let any = cx.source.index.read().newest(&filter, cx.rows.permissions(), 1);
+    (!any.is_empty()).then_some(key)
+}
+
+fn list(cx: &Context<'_>, period: (Millis, Millis), found: &Recall) -> Option<News> {
     let mut list = List {
-        cx: &cx,
+        cx,
         period,
         entries: Vec::new(),
         seen: BTreeSet::new(),

@@ -11,8 +11,9 @@ use crate::rank::durability::MODEL;
 /// The best sections that are judged.
 const SECTIONS_JUDGED: usize = 5;
 /// Of the share of the query's weight that a section has, beside its cosine.
-const WORDS_WEIGHT: f32 = 0.5;
-const STRONG: f32 = 0.55;
+const WORDS_WEIGHT: f32 = 0.75;
+/// The highest that marked no right result of the development questions on organisations' documents.
+const STRONG: f32 = 0.45;
 
 /// The index has judged the other hits. Among many sections, some sentence resembles any question, so each counts as a whole.
 pub(super) fn is_weak(cx: &Context<'_>, answer: &IndexAnswer) -> bool {
