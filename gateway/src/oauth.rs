@@ -4,6 +4,7 @@
 mod access;
 mod authorize;
 mod client_documents;
+mod client_secrets;
 mod clients;
 mod device;
 mod exchange;
@@ -12,6 +13,7 @@ pub(crate) mod invitations;
 mod known_clients;
 mod login;
 mod page;
+mod pairing;
 mod provider;
 mod recheck;
 mod refusal;

@@ -10,13 +10,13 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::routing::{MethodRouter, any};
 use http::header::{ALLOW, AUTHORIZATION, WWW_AUTHENTICATE};
 use http::request::Parts;
-use http::{HeaderValue, Method, Response, StatusCode};
+use http::{HeaderValue, Method, Response, StatusCode, Uri};
 use serde_json::{Value, json};
 use uuid::Uuid;
 
 use super::answer::{json_response, rest_fault};
 use crate::fault::Fault;
-use crate::mcp::endpoints;
+use crate::mcp::{defaults, endpoints};
 use crate::oauth;
 use crate::state::App;
 
@@ -52,7 +52,7 @@ fn authority(app: &App, parts: &Parts) -> Option<Authority> {
 /// Adds sign-in to the public router. Where nobody can sign in there is no metadata, because some clients then ignore their
 /// static key.
 pub(crate) fn extend(router: Router, app: &Arc<App>) -> Router {
-    let settings = |authority: Option<Authority>, _: &str| {
+    let settings = |authority: Option<Authority>, _: &Uri| {
         let oidc = authority.map(|at| json!({"issuer": at.issuer, "client_id": at.client_id, "scopes": at.scopes, "resource": format!("{}/mcp", at.base_url)}));
         Some(json!({"oidc": oidc}))
     };
@@ -63,24 +63,40 @@ pub(crate) fn extend(router: Router, app: &Arc<App>) -> Router {
     for (suffix, path) in endpoints().map(|(path, _)| (path, path)).chain([("", "/mcp")]) {
         router = router.route(
             &format!("{METADATA_PATH}{suffix}"),
-            document(app, move |at, _| Some(metadata(&at?, path))),
+            document(app, move |at, uri| Some(metadata(&at?, path, uri))),
         );
     }
     // With a path in the public URL, RFC 9728 puts it after the well-known name.
     let start = format!("{METADATA_PATH}{}", oauth::path_prefix(app));
-    let prefixed = document(app, move |at, asked| {
-        let asked = Some(asked.strip_prefix(&start)?)
+    let prefixed = document(app, move |at, uri| {
+        let asked = Some(uri.path().strip_prefix(&start)?)
             .filter(|rest| !rest.is_empty())
             .unwrap_or("/mcp");
-        Some(metadata(&at?, endpoints().find(|(path, _)| *path == asked)?.0))
+        Some(metadata(&at?, endpoints().find(|(path, _)| *path == asked)?.0, uri))
     });
     router = router.route(&format!("{METADATA_PATH}/{{*resource}}"), prefixed);
     router.layer(from_fn_with_state(Arc::clone(app), add_challenge))
 }
 
-fn metadata(authority: &Authority, path: &str) -> Value {
+impl Authority {
+    /// The query of a connection's URL, which clients compare with the resource. A provider would take it for another audience.
+    fn defaults_in(&self, uri: &Uri) -> String {
+        let is_carried = |query: &&str| {
+            self.issuer == self.base_url
+                && !query.is_empty()
+                && !query.contains(['"', '\\'])
+                && defaults::are_all(query)
+        };
+        uri.query()
+            .filter(is_carried)
+            .map(|query| format!("?{query}"))
+            .unwrap_or_default()
+    }
+}
+
+fn metadata(authority: &Authority, path: &str, uri: &Uri) -> Value {
     json!({
-        "resource": format!("{}{path}", authority.base_url),
+        "resource": format!("{}{path}{}", authority.base_url, authority.defaults_in(uri)),
         "resource_name": "Waggle",
         "authorization_servers": [authority.issuer],
         "scopes_supported": authority.scopes,
@@ -88,16 +104,16 @@ fn metadata(authority: &Authority, path: &str) -> Value {
     })
 }
 
-/// A JSON document that needs no credential. `body` also gets the path of the request.
+/// A JSON document that needs no credential. `body` also gets the address of the request.
 fn document(
     app: &Arc<App>,
-    body: impl Fn(Option<Authority>, &str) -> Option<Value> + Clone + Send + Sync + 'static,
+    body: impl Fn(Option<Authority>, &Uri) -> Option<Value> + Clone + Send + Sync + 'static,
 ) -> MethodRouter {
     let app = Arc::clone(app);
     any(move |request: Request| {
         let (parts, rest) = request.into_parts();
         let (body, request) = (
-            body(authority(&app, &parts), parts.uri.path()),
+            body(authority(&app, &parts), &parts.uri),
             Request::from_parts(parts, rest),
         );
         std::future::ready(body.map_or_else(
@@ -130,9 +146,13 @@ fn serve_document(app: &App, request: &Request, body: &Value) -> Response<Body> 
     response
 }
 
-/// Completes the bare challenge of a refusal. The paths under `/k` are for static keys and keep it bare.
+/// Completes the bare challenge of a refusal. The paths under `/k` are for static keys and keep it bare, and those under
+/// `/oauth` challenge a client.
 async fn add_challenge(State(app): State<Arc<App>>, request: Request, next: Next) -> Response<Body> {
-    if request.uri().path().starts_with("/k/") {
+    if ["/k/", "/oauth/"]
+        .iter()
+        .any(|start| request.uri().path().starts_with(start))
+    {
         return next.run(request).await;
     }
     let (mut parts, ()) = http::Request::new(()).into_parts();
@@ -157,9 +177,10 @@ async fn add_challenge(State(app): State<Arc<App>>, request: Request, next: Next
         ""
     };
     let challenge = format!(
-        "Bearer {error}resource_metadata=\"{}{METADATA_PATH}{}\", scope=\"{}\"",
+        "Bearer {error}resource_metadata=\"{}{METADATA_PATH}{}{}\", scope=\"{}\"",
         authority.base_url,
         path.unwrap_or("/mcp"),
+        path.map(|_| authority.defaults_in(&parts.uri)).unwrap_or_default(),
         authority.scopes.join(" ")
     );
     if let Ok(value) = HeaderValue::from_str(&challenge) {

@@ -25,7 +25,9 @@ const SVG: &str = "image/svg+xml";
 /// The path under `/studio/`, the content type and the content.
 type Asset = (&'static str, &'static str, &'static [u8]);
 
-static MEMORY_PAGES: [Asset; 3] = [
+static MEMORY_PAGES: [Asset; 5] = [
+    ("word.js", SCRIPT, include_bytes!("../../studio/dist/word.js")),
+    ("pdf.js", SCRIPT, include_bytes!("../../studio/dist/pdf.js")),
     ("", HTML, include_bytes!("../../studio/dist/studio.html")),
     ("studio.js", SCRIPT, include_bytes!("../../studio/dist/studio.js")),
     ("relay.js", SCRIPT, include_bytes!("../../studio/dist/relay.js")),

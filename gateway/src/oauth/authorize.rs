@@ -10,7 +10,7 @@ use super::clients::{self, Client};
 use super::exchange::{Exchange, REPEATED};
 use super::grants::{self, Subject, Terms};
 use super::refusal::Refusal;
-use super::{DEFAULT_SCOPES, SIGN_IN_TIME, device, invitations, login, page, scopes_in, tokens};
+use super::{DEFAULT_SCOPES, SIGN_IN_TIME, device, invitations, login, page, pairing, scopes_in, tokens};
 use crate::ops::ToolSet;
 
 const CODE_LIFETIME: i64 = 120 * Millis::SECOND;
@@ -25,6 +25,9 @@ pub(super) struct Pending {
     pub(super) state: Option<String>,
     /// Set in the device flow.
     pub(super) user_code: Option<String>,
+    /// Set while this browser waits for its person's approval on another device.
+    #[serde(default)]
+    pub(super) pairing: Option<device::Ticket>,
     pub(super) until: i64,
 }
 
@@ -104,6 +107,7 @@ pub(super) fn terms(exchange: &Exchange<'_>, client: Client, redirect_uri: &str)
         scope: scopes.words().join(" "),
         issuer: exchange.issuer.clone(),
         path: path.to_owned(),
+        secret_digest: client.secret_digest,
     })
 }
 
@@ -133,6 +137,7 @@ pub(super) async fn ask(exchange: &Exchange<'_>) -> Result<Response, Refusal> {
         },
         state: exchange.get("state").map(str::to_owned),
         user_code: None,
+        pairing: None,
         until: exchange.now().0 + SIGN_IN_TIME,
     };
     pending.terms = read.map_err(|refusal| pending.refuse(refusal))?;
@@ -201,6 +206,13 @@ pub(super) async fn consent(exchange: &Exchange<'_>) -> Result<Response, Refusal
     if exchange.app.auth.oidc().is_some() {
         return login::start(exchange, pending, true).await;
     }
+    // A page that approves a code offers no code of its own.
+    if exchange.get("pair").is_some() && pending.user_code.is_none() {
+        return Box::pin(pairing::start(exchange, pending)).await;
+    }
+    if let Some(ticket) = pending.pairing.clone() {
+        return Box::pin(pairing::redeem(exchange, pending, &ticket)).await;
+    }
     match invitations::identify(exchange, &tokens::digest(browser(exchange)?)).await {
         Ok(subject) => finish(exchange, &pending, subject).await,
         Err(fault) if fault.status == 401 => {
@@ -213,7 +225,13 @@ pub(super) async fn consent(exchange: &Exchange<'_>) -> Result<Response, Refusal
 
 /// Records the grant of a person who has consented and is identified.
 pub(super) async fn finish(exchange: &Exchange<'_>, pending: &Pending, subject: Subject) -> Result<Response, Refusal> {
-    let created = grants::create(exchange.app, pending.terms.clone(), subject, 0, CODE_LIFETIME).await;
+    // A browser's grant lasts once the browser has taken it, for which it has as long as its code lasts.
+    let lifetime = if pending.terms.is_browser() {
+        SIGN_IN_TIME
+    } else {
+        CODE_LIFETIME
+    };
+    let created = grants::create(exchange.app, pending.terms.clone(), subject, 0, lifetime).await;
     let name = created.map_err(|fault| pending.refuse(fault.into()))?;
     clients::note_use(exchange, &pending.terms.client_id).await?;
     match &pending.user_code {

@@ -1,4 +1,4 @@
-//! Who a client is and where it may be redirected to. All clients are public: PKCE stands in for a secret.
+//! Who a client is and where it may be redirected to. PKCE stands in for a secret, unless a client asks for one too.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -24,6 +24,8 @@ const EDITOR_SCHEMES: [&str; 3] = ["cursor", "vscode", "vscode-insiders"];
 pub(super) struct Client {
     pub(super) name: String,
     pub(super) redirect_uris: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) secret_digest: Option<String>,
 }
 
 impl Kind for Client {
@@ -116,6 +118,7 @@ impl Client {
         Ok(Self {
             name: name.to_owned(),
             redirect_uris,
+            secret_digest: None,
         })
     }
 
@@ -134,6 +137,7 @@ pub(super) fn provenance(exchange: &Exchange<'_>, id: &str) -> String {
     match Url::parse(id) {
         _ if exchange.server.config.clients.contains_key(id) => "Your administrator registered it.".to_owned(),
         Ok(url) => format!("It is published by {}.", url.host_str().unwrap_or_default()),
+        Err(_) if id.is_empty() => "It becomes a way to sign in as you, like this one.".to_owned(),
         Err(_) if id == super::OWN_CLIENT => "It uses the name of Waggle's own programs.".to_owned(),
         Err(_) => "It chose this name itself, and nobody has verified it.".to_owned(),
     }
@@ -151,12 +155,14 @@ pub(super) async fn find(exchange: &Exchange<'_>) -> Result<Client, Refusal> {
         return Ok(Client {
             name: name.to_owned(),
             redirect_uris: vec![uri],
+            secret_digest: None,
         });
     }
     if let Some(uris) = exchange.server.config.clients.get(id) {
         return Ok(Client {
             name: id.to_owned(),
             redirect_uris: uris.clone(),
+            secret_digest: None,
         });
     }
     if id.contains("://") {
@@ -192,10 +198,14 @@ pub(super) async fn note_use(exchange: &Exchange<'_>, id: &str) -> Result<(), Fa
 pub(super) async fn register(exchange: &Exchange<'_>, body: &[u8]) -> Result<Value, Refusal> {
     let metadata = serde_json::from_slice(body)
         .map_err(|error| Refusal::new("invalid_client_metadata", format!("the body is not JSON: {error}")))?;
-    let (client, id) = (
-        Client::read(&metadata)?,
-        REGISTERED_PREFIX.to_owned() + &super::tokens::random()?,
-    );
+    let mut client = Client::read(&metadata)?;
+    let id = REGISTERED_PREFIX.to_owned() + &super::tokens::random()?;
+    let [public, with_secret @ ..] = super::client_secrets::METHODS;
+    let method = with_secret
+        .into_iter()
+        .find(|name| metadata["token_endpoint_auth_method"] == *name);
+    let secret = method.map(|_| super::tokens::random()).transpose()?;
+    client.secret_digest = secret.as_deref().map(super::tokens::digest);
     Stored::new(id.clone(), Unused(client.clone()), exchange.now().plus(UNUSED_KEPT))
         .save(exchange.app, None)
         .await?;
@@ -206,15 +216,20 @@ pub(super) async fn register(exchange: &Exchange<'_>, body: &[u8]) -> Result<Val
                 .as_array()
                 .is_some_and(|all| all.contains(&json!(name)))
     };
-    Ok(json!({
+    let mut registered = json!({
         "client_id": id,
         "client_id_issued_at": exchange.now().0 / Millis::SECOND,
         "client_name": client.name,
         "redirect_uris": client.redirect_uris,
         "grant_types": super::token::GRANT_TYPES.into_iter().filter(is_wanted).collect::<Vec<_>>(),
         "response_types": ["code"],
-        "token_endpoint_auth_method": "none",
-    }))
+        "token_endpoint_auth_method": method.unwrap_or(public),
+    });
+    if let Some(secret) = secret {
+        registered["client_secret"] = json!(secret);
+        registered["client_secret_expires_at"] = json!(0);
+    }
+    Ok(registered)
 }
 
 #[cfg(test)]

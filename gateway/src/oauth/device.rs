@@ -32,10 +32,20 @@ struct Device {
 }
 
 #[derive(PartialEq, Serialize, Deserialize)]
-enum Decision {
+pub(super) enum Decision {
     Open,
     Denied,
     Granted(String),
+}
+
+/// What the device that asked for a code knows of it.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Ticket {
+    pub(super) code: String,
+    nonce: String,
+    /// Who has approved it, once the device has been told.
+    #[serde(default)]
+    pub(super) approver: Option<String>,
 }
 
 impl Kind for Device {
@@ -50,8 +60,7 @@ fn user_code(typed: &str) -> String {
     code.to_ascii_uppercase()
 }
 
-pub(super) async fn start(exchange: &Exchange<'_>) -> Result<Value, Refusal> {
-    let terms = authorize::terms(exchange, clients::find(exchange).await?, "")?;
+pub(super) async fn create(exchange: &Exchange<'_>, terms: Terms) -> Result<Ticket, Refusal> {
     let code = user_code(&String::from_iter(
         tokens::random_bytes::<10>()?.map(|byte| char::from(LETTERS[usize::from(byte % 16)])),
     ));
@@ -68,9 +77,19 @@ pub(super) async fn start(exchange: &Exchange<'_>) -> Result<Value, Refusal> {
     if !device.save(exchange.app, None).await? {
         return Err(Fault::unavailable("the code was taken; try again", Duration::ZERO).into());
     }
+    Ok(Ticket {
+        code: device.name,
+        nonce: device.value.nonce,
+        approver: None,
+    })
+}
+
+pub(super) async fn start(exchange: &Exchange<'_>) -> Result<Value, Refusal> {
+    let terms = authorize::terms(exchange, clients::find(exchange).await?, "")?;
+    let Ticket { code, nonce, .. } = create(exchange, terms).await?;
     Ok(json!({
-        "device_code": exchange.server.keys.sign(tokens::DEVICE, &device.name, &device.value.nonce),
-        "user_code": device.name,
+        "device_code": exchange.server.keys.sign(tokens::DEVICE, &code, &nonce),
+        "user_code": code,
         "verification_uri": format!("{}/oauth/activate", exchange.issuer),
         "expires_in": SIGN_IN_TIME / Millis::SECOND,
         "interval": POLL_SECONDS,
@@ -100,6 +119,7 @@ pub(super) async fn activate(exchange: &Exchange<'_>) -> Result<Response, Refusa
             terms: device.value.terms,
             state: None,
             user_code: Some(device.name),
+            pairing: None,
             until: device.expires_at.0,
         },
         None,
@@ -117,11 +137,20 @@ pub(super) async fn decide(exchange: &Exchange<'_>, code: &str, grant: Option<St
     let decided = Stored::<Device>::get(exchange.app, code)
         .await?
         .filter(|device| device.value.decided_by == browser);
-    let title = match decided.ok_or_else(authorize::expired)?.value.decision {
+    let Device { decision, terms, .. } = decided.ok_or_else(authorize::expired)?.value;
+    let title = match decision {
+        Decision::Granted(_) if terms.is_browser() => "Now choose Allow on the other device",
         Decision::Granted(_) => "The device is signed in",
         Decision::Denied | Decision::Open => "The device was refused",
     };
     Ok(page::done(&exchange.issuer, title))
+}
+
+/// `None` once the code has expired.
+pub(super) async fn decision(exchange: &Exchange<'_>, ticket: &Ticket) -> Result<Option<Decision>, Fault> {
+    let device = Stored::<Device>::get(exchange.app, &ticket.code).await?;
+    let own = device.filter(|device| device.value.nonce == ticket.nonce);
+    Ok(own.map(|device| device.value.decision))
 }
 
 /// The name of the grant, once the person has made it.
@@ -134,10 +163,12 @@ pub(super) async fn poll(exchange: &Exchange<'_>) -> Result<String, Refusal> {
     exchange
         .limit(format!("poll {code}"), 60 / POLL_SECONDS)
         .map_err(|_| Refusal::new("slow_down", "poll less often"))?;
-    let device = Stored::<Device>::get(exchange.app, code)
-        .await?
-        .filter(|device| device.value.nonce == nonce);
-    match device.map(|device| device.value.decision) {
+    let ticket = Ticket {
+        code: code.to_owned(),
+        nonce: nonce.to_owned(),
+        approver: None,
+    };
+    match decision(exchange, &ticket).await? {
         None => Err(Refusal::new("expired_token", "the device code has expired")),
         Some(Decision::Open) => Err(Refusal::new("authorization_pending", "the person has not decided yet")),
         Some(Decision::Denied) => Err(Refusal::new("access_denied", "the person has refused")),

@@ -28,6 +28,9 @@ pub(crate) struct Terms {
     pub(super) issuer: String,
     /// The MCP path of the resource.
     pub(crate) path: String,
+    /// Set if the client was given a secret.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) secret_digest: Option<String>,
 }
 
 impl Terms {
@@ -36,7 +39,7 @@ impl Terms {
         self.client_id == super::OWN_CLIENT && self.redirect_uri == format!("{}/studio/", self.issuer)
     }
 
-    /// The grant of a browser that took an invitation has no client.
+    /// The grant of a browser that took an invitation, or was added, has no client.
     pub(super) fn is_browser(&self) -> bool {
         self.client_id.is_empty()
     }

@@ -104,6 +104,26 @@ fn set_session(exchange: &Exchange<'_>, name: &str) {
     );
 }
 
+pub(super) fn browser_terms(name: &str) -> Terms {
+    Terms {
+        client_name: name.to_owned(),
+        scope: KeyScopes::ALL.words().join(" "),
+        ..Terms::default()
+    }
+}
+
+/// Makes an approved grant this browser's, for as long as that of an invitation lasts.
+pub(super) async fn keep_browser(exchange: &Exchange<'_>, session: &mut Stored<Grant>) -> Result<(), Fault> {
+    if session.value.generation < LASTING {
+        session.value.generation = LASTING;
+        session.expires_at = exchange.now().plus(millis(exchange.server.config.grant_age_max));
+        // A conflict means that a second click has done the same, or that the grant was ended, which the cookie cannot undo.
+        session.save(exchange.app, None).await?;
+    }
+    set_session(exchange, &session.name);
+    Ok(())
+}
+
 /// While a client of an invited person renews its tokens, their browser can go on allowing clients.
 pub(super) async fn extend_sessions(exchange: &Exchange<'_>, client: &mut Stored<Grant>) -> Result<(), Fault> {
     let (now, age_max, grant) = (
@@ -120,7 +140,9 @@ pub(super) async fn extend_sessions(exchange: &Exchange<'_>, client: &mut Stored
         return Ok(());
     };
     let all = grants::of(exchange.app, &tenant, std::slice::from_ref(&grant.author)).await?;
-    let sessions = Vec::from_iter(all.into_iter().filter(|grant| grant.value.terms.is_browser()));
+    // One that was approved and never taken is left to expire.
+    let is_session = |grant: &Stored<Grant>| grant.value.terms.is_browser() && grant.value.generation > 0;
+    let sessions = Vec::from_iter(all.into_iter().filter(is_session));
     let cookie_end = |session: &Stored<Grant>| match session.value.generation {
         LASTING.. => i64::MAX,
         _ => session.value.created_at + age_max,
@@ -151,8 +173,8 @@ pub(super) async fn identify(exchange: &Exchange<'_>, browser: &str) -> Result<S
     }
     let spent = || {
         refused(
-            "this invitation is unknown, used or expired; if you used it on another computer, run `waggle connect URL --device` \
-             here and enter its code there, or else ask your administrator for a new one",
+            "this invitation is unknown, used or expired; if you used it on another device, get a code here and approve \
+             it there, or else ask your administrator for a new one",
         )
     };
     let load = async || {
@@ -178,11 +200,7 @@ pub(super) async fn identify(exchange: &Exchange<'_>, browser: &str) -> Result<S
 /// The person has no other secret for their next client. As a grant, the browser can be seen and ended like any client.
 async fn take(exchange: &Exchange<'_>, mut invitation: Stored<Invitation>, browser: &str) -> Result<(), Fault> {
     let (app, subject) = (exchange.app, Subject::Key(invitation.value.key_id.clone()));
-    let terms = Terms {
-        client_name: "The browser that took your invitation".to_owned(),
-        scope: KeyScopes::ALL.words().join(" "),
-        ..Terms::default()
-    };
+    let terms = browser_terms("The browser that took your invitation");
     let session = grants::create(
         app,
         terms,

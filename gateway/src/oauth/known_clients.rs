@@ -33,5 +33,6 @@ pub(super) fn find(id: &str) -> Option<Client> {
     Some(Client {
         name: name.to_owned(),
         redirect_uris: uris.iter().map(|uri| (*uri).to_owned()).collect(),
+        secret_digest: None,
     })
 }

@@ -111,6 +111,20 @@ pub(super) fn activation(issuer: &str, problem: Option<&str>) -> Response {
     )
 }
 
+fn pairing(ticket: &super::device::Ticket) -> String {
+    match &ticket.approver {
+        Some(name) => format!(
+            "<p>The code was approved by <strong><bdi>{}</bdi></strong>. If that is you, choose Allow once more.</p>",
+            escape(name)
+        ),
+        None => format!(
+            "<p>Your code is <code id=\"code\">{}</code>. On the device where you are signed in, open Studio, choose \
+             <strong>Sign-ins</strong> and <strong>Add a device</strong>, and enter it. Then choose Allow here.</p>",
+            escape(&ticket.code)
+        ),
+    }
+}
+
 pub(super) fn consent(
     pending: &Pending,
     provenance: &str,
@@ -125,7 +139,11 @@ pub(super) fn consent(
         "admin:read" => "<li>See people, keys and the audit log, if you are an administrator</li>",
         _ => "<li>Create keys, remove people and erase data, if you are an administrator</li>",
     };
-    let rights: String = terms.scope.split(' ').map(right).collect();
+    let mut rights: String = terms.scope.split(' ').map(right).collect();
+    if terms.is_browser() {
+        "<li>Do all that you can do, and allow further applications and devices in your name</li>"
+            .clone_into(&mut rights);
+    }
     let destination = match &pending.user_code {
         Some(code) => format!(
             "the device that shows <code>{}</code>. Never use a code that somebody sent you.",
@@ -142,12 +160,21 @@ pub(super) fn consent(
             r#"<label for="secret">{label}</label><input id="secret" type="password" name="secret" autocomplete="off"{more}>"#
         )
     };
+    let mut other_way = "";
+    // It goes first, because a phone shows only the start of the page.
+    let mut code = String::new();
     let proof = match proof {
         Proof::Provider => "<p>You will sign in with your work account next.</p>".to_owned(),
+        Proof::Secret(_) if let Some(ticket) = &pending.pairing => {
+            code = pairing(ticket);
+            String::new()
+        }
         Proof::Secret(None) => {
+            if pending.user_code.is_none() {
+                other_way = r#"<p>Are you signed in on another device? Then you can approve this one there.</p>
+<button class="secondary" name="pair" value="true" formnovalidate>Get a code</button>"#;
+            }
             field("Your invitation or API key", " required autofocus")
-                + "<p>Did you use your invitation on another computer? Then run <code>waggle connect</code> with <code>--device</code> \
-                   on the new one, and enter its code in the browser of the first. Or ask your administrator for a new invitation.</p>"
         }
         Proof::Secret(Some(name)) => field(
             &format!(
@@ -163,7 +190,7 @@ pub(super) fn consent(
         status,
         "Allow access to Waggle?",
         &format!(
-            r#"{error}<dl>
+            r#"{error}{code}<dl>
 <dt>Application</dt><dd><strong><bdi>{name}</bdi></strong><br>{provenance}</dd>
 <dt>Access goes to</dt><dd>{destination}</dd>
 <dt>It may</dt><dd><ul>{rights}</ul></dd>
@@ -174,6 +201,7 @@ pub(super) fn consent(
 {proof}
 <button>Allow</button>
 <button class="secondary" name="deny" value="true" formnovalidate>Deny</button>
+{other_way}
 </form>"#
         ),
     )

@@ -7,14 +7,14 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
-use http::header::{ALLOW, ORIGIN, RETRY_AFTER};
+use http::header::{ALLOW, ORIGIN, RETRY_AFTER, WWW_AUTHENTICATE};
 use http::{HeaderValue, Method, StatusCode};
 use serde_json::{Value, json};
 use waggle_domain::cluster::meta::KeyScopes;
 
 use super::exchange::{Exchange, parameters};
 use super::refusal::Refusal;
-use super::{authorize, clients, device, login, page, token};
+use super::{authorize, client_secrets, clients, device, login, page, token};
 use crate::audit::recorder::Group;
 use crate::http::answer::{json_response, not_found, rest_fault};
 use crate::state::App;
@@ -132,6 +132,10 @@ async fn serve(
                 &json!({"error": refusal.error, "error_description": refusal.plain()}),
             )
         };
+        if refusal.status == StatusCode::UNAUTHORIZED {
+            let challenge = HeaderValue::from_static("Basic realm=\"Waggle\"");
+            response.headers_mut().insert(WWW_AUTHENTICATE, challenge);
+        }
         response.headers_mut().extend(
             refusal
                 .retry_after
@@ -162,6 +166,9 @@ async fn run(exchange: &mut Exchange<'_>, step: Step, body: Body) -> Result<Resp
     };
     if step != Step::Register {
         exchange.parameters = parameters(&input)?;
+    }
+    if matches!(step, Step::Token | Step::Revoke | Step::Device) {
+        client_secrets::read_header(exchange);
     }
     let ok = |value: Value| json_response(StatusCode::OK, &value);
     match step {
@@ -219,8 +226,8 @@ fn metadata(exchange: &Exchange<'_>) -> Value {
         "response_modes_supported": ["query"],
         "grant_types_supported": token::GRANT_TYPES,
         "code_challenge_methods_supported": ["S256"],
-        "token_endpoint_auth_methods_supported": ["none"],
-        "revocation_endpoint_auth_methods_supported": ["none"],
+        "token_endpoint_auth_methods_supported": client_secrets::METHODS,
+        "revocation_endpoint_auth_methods_supported": client_secrets::METHODS,
         "client_id_metadata_document_supported": exchange.server.config.fetches_client_documents,
         "authorization_response_iss_parameter_supported": true,
         // The gateway signs no ID token, but clients require these three of a document that has OpenID Connect's name.

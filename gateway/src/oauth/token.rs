@@ -25,6 +25,8 @@ pub(super) const DEVICE_GRANT: &str = "urn:ietf:params:oauth:grant-type:device_c
 pub(super) const GRANT_TYPES: [&str; 3] = ["authorization_code", "refresh_token", DEVICE_GRANT];
 /// The age of a grant that cannot be checked again, because the provider issued no refresh token.
 const UNCHECKED_AGE_MAX: i64 = Millis::DAY;
+/// The parameter by which `waggle login --admin` asks for a second grant, and the field that has its tokens.
+const ORDINARY: &str = "ordinary_grant";
 const PER_GRANT_AND_MINUTE: u32 = 60;
 /// Of saving a grant that other renewals and the provider's check change too.
 const ATTEMPTS_MAX: usize = 5;
@@ -38,7 +40,8 @@ async fn load(exchange: &Exchange<'_>, name: &str, usage: &str) -> Result<Option
         Some(grant) if grant.value.terms.client_id != client_id => {
             Err(Refusal::grant("it was issued to another client"))
         }
-        found => Ok(found),
+        Some(grant) => super::client_secrets::check(exchange, &grant.value.terms).map(|()| Some(grant)),
+        None => Ok(None),
     }
 }
 
@@ -77,11 +80,37 @@ pub(super) async fn issue(exchange: &Exchange<'_>) -> Result<Value, Refusal> {
             audit_repeat(app, &grant);
         }
         if is_repeat || rotate(exchange, &mut grant).await? {
-            return Ok(response(exchange, &grant, scopes));
+            let mut tokens = response(exchange, &grant, scopes);
+            // Only with the code, so that a stolen refresh token cannot start a sign-in that outlives its own.
+            if generation == 0
+                && scopes.contains(KeyScopes::ADMIN_WRITE)
+                && exchange.get(ORDINARY).is_some()
+                && let Some(ordinary) = Box::pin(ordinary_grant(exchange, &grant.value)).await
+            {
+                tokens[ORDINARY] = ordinary;
+            }
+            return Ok(tokens);
         }
         grant = Stored::get(app, &name).await?.ok_or_else(Refusal::ended)?;
     }
     Err(Fault::unavailable("this sign-in keeps changing; try again", Duration::from_secs(1)).into())
+}
+
+/// The tokens of a second grant, for an administrator's agents. After a failure the client can still ask the person for one.
+async fn ordinary_grant(exchange: &Exchange<'_>, first: &Grant) -> Option<Value> {
+    // Two grants cannot share a provider's refresh token, which each use may replace.
+    if first.terms.client_id != super::OWN_CLIENT || matches!(first.subject, Subject::Provider(_)) {
+        return None;
+    }
+    let scopes = common(scopes_in(&first.terms.scope), super::DEFAULT_SCOPES);
+    let mut terms = first.terms.clone();
+    terms.scope = scopes.words().join(" ");
+    let lifetime = age_max(exchange.server, first);
+    let name = super::grants::create(exchange.app, terms, first.subject.clone(), 1, lifetime)
+        .await
+        .ok()?;
+    let grant = Stored::<Grant>::get(exchange.app, &name).await.ok()??;
+    Some(response(exchange, &grant, scopes))
 }
 
 /// Whether this refresh token was used before, and its successor not yet. Any other old token ends the grant: two parties hold

@@ -78,6 +78,14 @@ impl Directory {
 }
 
 pub(super) async fn fetch(cx: &Context<'_>, for_write: bool) -> Result<Vec<wire::ProjectInfo>, Fault> {
+    fetch_as(cx, cx.caller, for_write).await
+}
+
+pub(super) async fn fetch_as(
+    cx: &Context<'_>,
+    caller: &crate::auth::Caller,
+    for_write: bool,
+) -> Result<Vec<wire::ProjectInfo>, Fault> {
     let request = wire::ListScopesRequest {
         project_only: true,
         directory: true,
@@ -85,7 +93,7 @@ pub(super) async fn fetch(cx: &Context<'_>, for_write: bool) -> Result<Vec<wire:
         ..Default::default()
     };
     let read = crate::route::Call::new(cx.call.request_id.clone(), 0, cx.call.deadline, false);
-    let mut projects = cx.app.cluster.call(cx.caller, &read, request).await?.projects;
+    let mut projects = cx.app.cluster.call(caller, &read, request).await?.projects;
     // A node of the previous release lists every project.
     projects.retain(|project| is_shared_name(&project.name));
     Ok(projects)

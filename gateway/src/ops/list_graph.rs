@@ -10,6 +10,14 @@ use crate::cursor::{Position, Walk};
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct ListTurns {
     #[serde(flatten)]
+    page: PageArguments,
+    /// Only turns without a session, the newest first
+    without_session: bool,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct PageArguments {
+    #[serde(flatten)]
     scope: ScopeFilter,
     /// Only what this person wrote, by ID
     person: Option<String>,
@@ -22,12 +30,14 @@ pub(super) struct ListTurns {
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct ListNodes {
     #[serde(flatten)]
-    page: ListTurns,
+    page: PageArguments,
     node_type: Option<Vec<NodeType>>,
     /// Of memories; `newest` and `oldest` go by `created_at`
     #[schemars(extend("default" = "id"))]
     order: ListOrder,
     include_invalidated: bool,
+    /// Leave the sections of documents out
+    without_documents: bool,
 }
 
 #[derive(Clone, Copy, Deserialize, JsonSchema)]
@@ -41,7 +51,7 @@ enum ListOrder {
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct ListEdges {
     #[serde(flatten)]
-    page: ListTurns,
+    page: PageArguments,
     relationship: Option<Vec<EdgeType>>,
     include_invalidated: bool,
 }
@@ -99,9 +109,10 @@ macro_rules! listing {
 listing!(
     ListTurns,
     "List turns",
-    |input| input,
+    |input| input.page,
     false,
     [Selection {
+        is_narrowed: input.without_session,
         what: What::Turns,
         kinds: Vec::new(),
         node_types: Vec::new(),
@@ -114,7 +125,7 @@ listing!(
     "List nodes",
     |input| input.page,
     input.include_invalidated,
-    [nodes(input.node_type, input.order)]
+    [nodes(input.node_type, input.order, input.without_documents)]
 );
 listing!(
     ListEdges,
@@ -129,7 +140,7 @@ listing!(
     |input| input.nodes.page,
     input.nodes.include_invalidated,
     [
-        nodes(input.nodes.node_type, input.nodes.order),
+        nodes(input.nodes.node_type, input.nodes.order, input.nodes.without_documents),
         edges(input.relationship)
     ]
 );
@@ -153,7 +164,7 @@ impl Operation for FilterNodes {
         cx.require_format(FormatVersion::SEVENTH).await?;
         let selection = Selection {
             filter: Some(self.filters.into_wire()),
-            ..nodes(self.nodes.node_type, self.nodes.order)
+            ..nodes(self.nodes.node_type, self.nodes.order, self.nodes.without_documents)
         };
         read_page(cx, self.nodes.page, self.nodes.include_invalidated, &[selection]).await
     }
@@ -166,10 +177,13 @@ struct Selection {
     node_types: Vec<NodeType>,
     order: Order,
     filter: Option<wire::MemoryFilter>,
+    /// Memories without documents, or turns without a session.
+    is_narrowed: bool,
 }
 
-fn nodes(kinds: Option<Vec<NodeType>>, order: ListOrder) -> Selection {
+fn nodes(kinds: Option<Vec<NodeType>>, order: ListOrder, without_documents: bool) -> Selection {
     Selection {
+        is_narrowed: without_documents,
         what: What::Memories,
         filter: None,
         kinds: NodeType::kinds(kinds.as_deref().unwrap_or_default()),
@@ -184,6 +198,7 @@ fn nodes(kinds: Option<Vec<NodeType>>, order: ListOrder) -> Selection {
 
 fn edges(kinds: Option<Vec<EdgeType>>) -> Selection {
     Selection {
+        is_narrowed: false,
         what: What::Links,
         filter: None,
         node_types: Vec::new(),
@@ -194,7 +209,7 @@ fn edges(kinds: Option<Vec<EdgeType>>) -> Selection {
 
 async fn read_page(
     cx: &Context<'_>,
-    input: ListTurns,
+    input: PageArguments,
     include_invalidated: bool,
     lists: &[Selection],
 ) -> Outcome<ListTurns> {
@@ -219,6 +234,7 @@ async fn read_page(
             node_types,
             order,
             filter,
+            is_narrowed,
         },
     ) in (0..).zip(lists).skip(first.into())
     {
@@ -239,6 +255,8 @@ async fn read_page(
             for_end_users: false,
             filter: filter.clone(),
             hides_deleted: cx.caller.identity.is_viewer,
+            without_documents: *is_narrowed && *what == What::Memories,
+            without_session: *is_narrowed && *what == What::Turns,
         };
         let found = cx.send(request).await?;
         limit = limit.saturating_sub((found.memories.len() + found.links.len()) as u32);

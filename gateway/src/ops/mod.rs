@@ -56,6 +56,7 @@ mod memory_capabilities;
 mod memory_replay;
 mod merge;
 mod observe_conversation;
+mod own_projects;
 mod page;
 mod page_order;
 pub(crate) mod people;

@@ -39,6 +39,14 @@ pub(super) struct ListPages {
 }
 
 #[derive(Deserialize, JsonSchema)]
+pub(super) struct ListSections {
+    #[serde(flatten)]
+    source: SourceArguments,
+    /// Its key
+    page: Text<16>,
+}
+
+#[derive(Deserialize, JsonSchema)]
 pub(super) struct ImportPages {
     #[serde(flatten)]
     source: SourceArguments,
@@ -103,6 +111,20 @@ output! {
         status?: String,
     }
 
+    pub(super) struct PageSections {
+        /// In the page's order.
+        sections: Vec<PageSection>,
+    }
+
+    pub(super) struct PageSection {
+        id: String,
+        /// The file and the headings.
+        label: String,
+        content: String,
+        /// `current`, or `closed` if it was retired or replaced.
+        state: String,
+    }
+
     pub(super) struct PagesImported {
         /// One for each file.
         pages: Vec<PageImported>,
@@ -152,15 +174,13 @@ fn key_text(key: u64) -> String {
     format!("{key:016x}")
 }
 
+fn key_of(field: &str, given: &Text<16>) -> Result<u64, Fault> {
+    let what = || format!("'{field}' takes the keys that GET /api/sources/pages lists");
+    u64::from_str_radix(&given.0, 16).map_err(|_| Fault::validation(field, what()))
+}
+
 fn keys_of(field: &str, given: PageKeys) -> Result<Vec<u64>, Fault> {
-    let parsed = given.0.iter().map(|key| u64::from_str_radix(&key.0, 16));
-    let keys: Result<Vec<u64>, _> = parsed.collect();
-    keys.map_err(|_| {
-        Fault::validation(
-            field,
-            format!("'{field}' takes the keys that GET /api/sources/pages lists"),
-        )
-    })
+    given.0.iter().map(|key| key_of(field, key)).collect()
 }
 
 impl Operation for ListSources {
@@ -201,6 +221,7 @@ impl Operation for ListPages {
             context: None,
             source: self.source.into_wire(cx).await?,
             lists_pages: true,
+            page: None,
         };
         let reply = cx.send(request).await?;
         let mut output = Pages {
@@ -222,6 +243,31 @@ impl Operation for ListPages {
             });
         }
         Ok(output.into())
+    }
+}
+
+impl Operation for ListSections {
+    type Output = PageSections;
+    const TITLE: &str = "Read a page";
+    const DESCRIPTION: &str = "The sections of one page of a source, with people's edits.";
+    const EFFECT: Effect = Effect::Read;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        let request = wire::ListSourcesRequest {
+            context: None,
+            source: self.source.into_wire(cx).await?,
+            lists_pages: true,
+            page: Some(key_of("page", &self.page)?),
+        };
+        let sections = cx.send(request).await?.sections.into_iter().map(|memory| PageSection {
+            id: id(&memory.id),
+            label: memory.label,
+            content: memory.content,
+            state: memory.state,
+        });
+        Ok(Reply::from(PageSections {
+            sections: sections.collect(),
+        }))
     }
 }
 

@@ -18,6 +18,9 @@ pub(super) struct Timeline {
     /// Only what happened to the lines of the project's page, each with its present text
     #[schemars(extend("x-rest-only" = true))]
     lines: bool,
+    /// As `lines`, with deletions. A run of those is one event, and so is a run of changes to documents
+    #[schemars(extend("x-rest-only" = true))]
+    activity: bool,
     #[serde(flatten)]
     scope: Scope,
     #[serde(flatten)]
@@ -59,6 +62,9 @@ output! {
         /// With `lines`: the memory as it is now, and what has replaced it.
         line?: Option<BriefNode>,
         successor?: Option<BriefNode>,
+        /// With `activity`: the changes of the run that it stands for, and their project.
+        count?: u32,
+        project?: String,
     }
 }
 
@@ -86,7 +92,8 @@ impl Operation for Timeline {
             include_evidence: self.include_evidence,
             since: self.since.map(|at| at.0),
             until: cx.first_page_stamp(),
-            lines_only: self.lines,
+            lines_only: self.lines || self.activity,
+            as_activity: self.activity,
             by_time_said: self.order == Some(Clock::Said),
         };
         let scope = EventFilter {
@@ -122,6 +129,8 @@ fn item(item: wire::TimelineItem) -> Item {
         author: item.author,
         line: item.line.as_ref().map(Into::into),
         successor: item.successor.as_ref().map(Into::into),
+        count: item.count,
+        project: item.project,
     };
     Item::named(list!(Events.items), event, &identity)
 }

@@ -181,7 +181,8 @@ impl Operation for EmptyTrash {
         if !is_administrator(cx) && waggle_domain::base::owner::person_of(&self.selection.project.0).is_none() {
             return Err(Fault::new(
                 "authorization_failed",
-                "emptying the trash needs the scope admin:write, except in your personal project",
+                "emptying the trash needs the scope admin:write, except in your personal project; an administrator \
+                 uses Studio, or `waggle trash empty --admin`",
             ));
         }
         if !self.confirm {

@@ -381,6 +381,66 @@ describe("sign-in", { concurrency: 4 }, () => {
     assert.match((await waggle("", "export", "--project", "quay")).stdout, /ferries dock/);
   });
 
+  test("administrator: one sign-in also gives agents theirs, without those rights", async () => {
+    const url = await startGateway(() => ({ WAGGLE__GATEWAY__TENANT_ADMIN: "on" }));
+    const env = { HOME: mkdtempSync(`${work}/home`) };
+    const waggle = (...args: string[]) => promisify(execFile)(binary, args, { env, cwd: env.HOME });
+    const { invitation: secret } = await person("invite", "Uma");
+    await person("promote", "Uma");
+    const running = waggle("login", "--admin", "--url", url, "--no-open-browser");
+    for await (const line of createInterface({ input: running.child.stderr! })) {
+      if (!line.startsWith(url)) continue;
+      await fetch(location(await new Browser().consent(line, { secret }))).catch(() => undefined);
+      break;
+    }
+    await running;
+    assert.deepEqual(JSON.parse((await waggle("whoami", "--json")).stdout).scopes, ["graph:read", "graph:write"]);
+    assert.match((await waggle("person", "list")).stdout, /Uma/);
+    assert.match((await waggle("trash", "list")).stderr, /only what you wrote or deleted/);
+    assert.equal((await waggle("trash", "list", "--admin")).stderr, "");
+    await assert.rejects(waggle("status"), /waggle doctor/);
+  });
+
+  test("client secret: one is issued when asked, and PKCE stays required", async () => {
+    const { client_id, client_secret } = ok(await register({ token_endpoint_auth_method: "client_secret_basic" }));
+    const flow = new Flow(base, { client_id, redirect_uri: REMOTE });
+    const redirect = await flow.consent({ secret: dev.api_key });
+    refused(await flow.redeem(redirect), "invalid_client", 401);
+    refused(await flow.redeem(redirect, { client_secret: "another" }), "invalid_client", 401);
+    refused(await flow.redeem(redirect, { client_secret, code_verifier: "" }), "invalid_grant");
+    const { refresh_token } = ok(await flow.redeem(redirect, { client_secret }));
+    const headers = { authorization: `Basic ${btoa(`${client_id}:${client_secret}`)}` };
+    const body = new URLSearchParams({ grant_type: "refresh_token", refresh_token });
+    await works(ok(await send(`${base}/oauth/token`, { method: "POST", headers, body })));
+    assert.equal(ok(await register()).client_secret, undefined);
+  });
+
+  test("default project: the metadata names the URL that the client was given", async () => {
+    const resource = `${base}/mcp/agent?project=sales`;
+    const challenge = (await api(resource, "", {})).headers.get("www-authenticate")!;
+    assert.equal(ok(await send(/resource_metadata="([^"]+)"/.exec(challenge)![1])).resource, resource);
+    const tokens = await new Flow(base, { resource }).signIn(dev.api_key);
+    assert.equal(await status(tokens.access_token, resource), 200);
+  });
+
+  test("second device: only the browser that asked for an approved code signs in", async () => {
+    const laptop = new Flow(base);
+    await laptop.signIn((await person("invite", "Vic")).invitation);
+    const phone = new Flow(base);
+    const { text } = await phone.consent({ pair: "true" });
+    const request = /name="request" value="([^"]+)"/.exec(text)![1];
+    const allow = (browser: Browser) => browser.open(`${base}/oauth/consent`, { request });
+    assert.match((await allow(phone.browser)).text, /not approved yet/);
+    ok(await laptop.browser.consent(`${base}/oauth/activate?user_code=${/id="code">([^<]+)/.exec(text)![1]}`));
+    assert.equal((await allow(laptop.browser)).status, 400);
+    const { text: question } = await allow(phone.browser);
+    assert.match(question, /approved by .*Vic/);
+    const confirmed = { request: /name="request" value="([^"]+)"/.exec(question)![1] };
+    const tokens = ok(await phone.redeem(await phone.browser.open(`${base}/oauth/consent`, confirmed)));
+    assert.equal(ok(await api(`${base}/api/me`, tokens.access_token)).person.name, "Vic");
+    await works(await phone.signIn(""));
+  });
+
   test("double click: the same browser can repeat its consent", async () => {
     const flow = new Flow(base);
     const device = ok(await flow.post("device"));

@@ -25,7 +25,7 @@ const SHOW_DATA: &str = "download_export export_context_bundle get_edge get_node
 /// Reads that return counts, links to a download, settings, or what the sample lacks. They are searched all the same.
 const SHOW_NO_DATA: &str = "dedup_candidates download_link export_graph_backup export_graph_html export_markdown_vault \
     get_approval get_me get_transcript_stats get_usage list_approvals list_names list_people list_users memory_capabilities \
-    end_grant list_grants list_projects list_restore_erasures list_trash list_sources list_pages \
+    end_grant list_grants list_projects list_restore_erasures list_trash list_sources list_pages list_sections list_own_projects \
     name_authors read_uncurated stream_approvals admin_list_people compare_replicas get_audit_retention get_cluster get_erasure \
     list_busiest list_team_sites get_team list_end_user_notes list_erasure_review \
     list_conditions get_load get_policy get_quotas get_retention get_tenant list_keys list_moves list_quarantine list_retention_runs list_sites list_tenants";

@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
-use serde_json::json;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::people::PersonKind;
-use waggle_domain::governance::repositories::{Repositories, SECTION, check_alias, check_description, check_entry};
+use waggle_domain::governance::repositories::{Repositories, check_alias, check_description, check_entry};
 use wire::team_change::Change;
 
 use super::erase::target;
@@ -183,7 +182,7 @@ impl Operation for SetRepositories {
         let team = if self.dry_run {
             before
         } else {
-            change(cx, &tenant, Change::Repositories(policy_of(&new))).await?
+            change(cx, &tenant, Change::Repositories(new.to_policy_file())).await?
         };
         Ok(Team {
             no_longer_shared,
@@ -193,29 +192,19 @@ impl Operation for SetRepositories {
     }
 }
 
-/// A JSON list of strings without control characters is TOML too.
-fn policy_of(list: &Repositories) -> String {
-    let mut file = format!("[{SECTION}]\naliases = {}\n", json!(list.aliases));
-    if let Some(shared) = &list.shared {
-        file += &format!("shared = {}\n", json!(shared));
-    }
-    // A description goes with its entry.
-    let mut descriptions = list.descriptions.clone();
-    descriptions.retain(|one| one.split_once('=').is_some_and(|(entry, _)| list.admits(entry)));
-    if !descriptions.is_empty() {
-        file += &format!("descriptions = {}\n", json!(descriptions));
-    }
-    file
-}
-
-/// Only those that the caller may read, which for an operator of another tenant is none.
+/// Only those that the caller may read. An operator gets the names that `waggle project list` could show them.
 async fn no_longer_shared(cx: &Context<'_>, tenant: &TenantId, old: &Repositories, new: &Repositories) -> Vec<String> {
-    if *tenant != cx.caller.tenant || old.shared == new.shared {
+    if old.shared == new.shared {
         return Vec::new();
     }
+    let caller = if *tenant == cx.caller.tenant {
+        cx.caller.clone()
+    } else {
+        cx.caller.on_tenant(tenant)
+    };
     let mut names = Vec::new();
     // The list must stay changeable while the tenant's data cannot be read.
-    for project in directory::fetch(cx, false).await.unwrap_or_default() {
+    for project in directory::fetch_as(cx, &caller, false).await.unwrap_or_default() {
         let is_active = project.last_used_at >= cx.now.0 - ACTIVE_DAYS * Millis::DAY;
         if is_active && old.admits(&project.name) && !new.admits(new.resolve(&project.name)) {
             names.push(project.name);

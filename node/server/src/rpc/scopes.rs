@@ -52,7 +52,11 @@ pub(super) async fn handle(engine: &Arc<Engine>, mut request: ListScopesRequest)
         return call.read(activity).await;
     }
     if request.directory {
-        return call.read(move |_, rows| Ok(directory(rows, request.for_write))).await;
+        // The rows are filtered only where something is hidden, which a read-only project is not.
+        let view = call.current_view().await?;
+        return call
+            .read(move |_, rows| Ok(directory(rows, view.as_ref(), request.for_write)))
+            .await;
     }
     let shard = call.shard;
     call.read(move |engine, rows| {
@@ -209,7 +213,7 @@ fn listed(
 }
 
 /// The entries of the tenant's list in its order, and then the other shared projects, the last used first.
-fn directory(rows: TenantRows<'_>, for_write: bool) -> ListScopesReply {
+fn directory(rows: TenantRows<'_>, view: Option<&Permissions>, for_write: bool) -> ListScopesReply {
     let list = Repositories::of(&rows.policies());
     let right = if for_write { Right::Write } else { Right::Read };
     let mut projects = Vec::new();
@@ -236,6 +240,7 @@ fn directory(rows: TenantRows<'_>, for_write: bool) -> ListScopesReply {
     projects.truncate(LISTED_MAX);
     for project in &mut projects {
         project.description = list.description(&project.name).to_owned();
+        project.is_read_only = view.is_some_and(|view| !view.allows_project(Right::Write, &project.name));
     }
     ListScopesReply {
         projects,
@@ -253,6 +258,7 @@ pub(super) fn project_info(project: Project) -> ProjectInfo {
         name: project.name,
         namespace: project.namespace,
         description: String::new(),
+        is_read_only: false,
     }
 }
 

@@ -68,7 +68,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TimelineRequest) -> Re
         let (mut items, more) = match id {
             Some(given) => asked.of_memories(rows, &around(rows, given, &request, until)?),
             None if by_query => asked.of_memories(rows, &found),
-            None if request.lines_only => asked.of_lines(rows, &scope.project_key()),
+            None if request.lines_only => asked.of_lines(rows, &scope.project_key(), request.as_activity),
             None => asked.of_scope(rows),
         };
         for item in items.iter_mut().filter(|item| item.kind == "node_created") {
@@ -163,35 +163,46 @@ impl Asked {
     }
 
     /// What happened to the lines of a project's page, or without a project, to those of every page but the end users'.
-    fn of_lines(&self, rows: TenantRows<'_>, project: &str) -> (Vec<TimelineItem>, bool) {
-        let mut items = Vec::new();
+    fn of_lines(&self, rows: TenantRows<'_>, project: &str, as_activity: bool) -> (Vec<TimelineItem>, bool) {
+        let mut items: Vec<TimelineItem> = Vec::new();
         for (number, change) in feed::changes_back(rows, rows.last_change_by(self.until)) {
             if change.at < self.since {
                 return (items, false);
             }
             let key = change.scope.project_key();
             let is_here = key == project || key.is_empty() || (project.is_empty() && !is_end_user(&key));
-            if !is_here
-                || !matches!(
-                    change.kind,
-                    ChangeKind::Created | ChangeKind::Updated | ChangeKind::Closed
-                )
-            {
-                continue;
-            }
-            let Some(memory) = rows.memory(change.memory).filter(|memory| !is_extracted(memory)) else {
-                continue;
+            let memory = match change.kind {
+                _ if !is_here => continue,
+                ChangeKind::Deleted if as_activity => None,
+                ChangeKind::Created | ChangeKind::Updated | ChangeKind::Closed => match rows.memory(change.memory) {
+                    Some(memory) if !is_extracted(&memory) => Some(memory),
+                    _ => continue,
+                },
+                _ => continue,
             };
             // The copy's own change says the same.
-            if change.kind != ChangeKind::Created && rows.line(&memory).continuation().is_some() {
+            let has_copy = |memory: &Memory| rows.line(memory).continuation().is_some();
+            if change.kind != ChangeKind::Created && memory.as_ref().is_some_and(has_copy) {
+                continue;
+            }
+            let is_in_run = as_activity && memory.as_ref().is_none_or(|memory| memory.attributes().is_document());
+            if let Some(last) = items.last_mut().filter(|last| is_in_run && last.count > 0)
+                && (&last.author, &last.project) == (&change.author.0, &change.scope.project)
+                && last.line.is_some() == memory.is_some()
+            {
+                last.count += 1;
                 continue;
             }
             if items.len() == self.limit {
                 return (items, true);
             }
-            let successor = memory.superseded_by.and_then(|id| rows.resolved(id));
+            let successor = memory.as_ref().and_then(|memory| rows.resolved(memory.superseded_by?));
             items.push(TimelineItem {
-                line: Some(feed::listed(rows, &memory, self.until)),
+                count: u32::from(is_in_run),
+                project: Some(change.scope.project.clone())
+                    .filter(|_| is_in_run)
+                    .unwrap_or_default(),
+                line: memory.map(|memory| feed::listed(rows, &memory, self.until)),
                 successor: successor.map(|successor| feed::listed(rows, &successor, self.until)),
                 ..of_change(rows, number, &change)
             });

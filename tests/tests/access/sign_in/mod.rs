@@ -191,7 +191,7 @@ async fn a_new_invitation_ends_the_unused_one_and_no_sign_in() -> Result<()> {
     );
     let [lost, last] = [&lost, &last].map(|one| one["invitation"].as_str().unwrap_or_default());
     let page = site.allow(&mut Browser::new(), "waggle", lost).await?;
-    ensure!(page.is_err_and(|page| page.contains("--device")));
+    ensure!(page.is_err_and(|page| page.contains("Get a code")));
     site.sign_in(&mut Browser::new(), last).await?;
     ensure!(site.renew(&tokens).await?["error"].is_null());
     Ok(())
