@@ -1,6 +1,6 @@
 # The few things that people do with this repository. Each is a script in scripts/, which works without make, too.
 
-.PHONY: help help-all semver run dist dist-client install test test-long test-api test-clients test-client-platforms test-installers test-deploy test-runtimes test-curator test-sdks test-upgrade test-models test-model-servers test-qdrant test-s3 fuzz check bench bench-calls bench-replicas bench-mem0 bench-cluster bench-encoder bench-large bench-year bench-upkeep bench-tenants bench-idle bench-failover bench-access bench-sign-in bench-hook bench-federation bench-transcripts bench-backup eval kills chaos model-pack
+.PHONY: help help-all semver run dist dist-client install test test-long test-api test-clients test-client-platforms test-installers test-deploy test-runtimes test-curator test-sdks test-upgrade test-models test-model-servers test-qdrant test-s3 test-soak fuzz check bench bench-calls bench-replicas bench-mem0 bench-cluster bench-encoder bench-large bench-year bench-upkeep bench-tenants bench-idle bench-failover bench-access bench-sign-in bench-hook bench-federation bench-transcripts bench-backup eval kills chaos model-pack
 
 COMMON = run test check semver install dist dist-client bench
 LIST = awk -F ':.*\#\# ' -v common=' $(COMMON) ' -v wanted=$(1) \
@@ -75,6 +75,9 @@ test-qdrant: ## the Qdrant contract tests, against QDRANT_URL or a local stand-i
 
 test-s3: ## back up to and restore from a local SeaweedFS; needs weed or micromamba
 	@bash scripts/test-s3.sh
+
+test-soak: ## show that a node's memory and disk level off, in up to 90 minutes; BIN=waggle skips the build
+	@python3 -B scripts/soak.py "$(or $(BIN),$$(WAGGLE_PROFILE=quick bash scripts/dist.sh)/waggle)" $(ARGS)
 
 fuzz: ## fuzz text analysers, file readers and decoders; FUZZ_SECONDS, FUZZ_TARGETS choose
 	@bash scripts/fuzz.sh

@@ -23,7 +23,7 @@ name=waggle-$version-$(uname -s | tr '[:upper:]' '[:lower:]')-$(uname -m)
 tree=$stage/$name
 scripts/install.sh "$binary" "$tree" > /dev/null
 mkdir -p "$tree/lib/systemd/system" "$tree/share/doc/waggle"
-cp deploy/systemd/*.service "$tree/lib/systemd/system"
+cp deploy/systemd/*.{service,timer} "$tree/lib/systemd/system"
 cp -R README.md CHANGELOG.md LICENSE docs deploy "$tree/share/doc/waggle"
 rm -rf "$tree/share/doc/waggle/deploy/"{tests,debian}
 cat node/recall/model/NOTICE language/src/standing/NOTICE >"$tree/share/doc/waggle/NOTICE"

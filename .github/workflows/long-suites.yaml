@@ -28,6 +28,7 @@ jobs:
           - test-s3
           - test-long
           - test-sdks
+          - test-soak
           - test-upgrade
     runs-on: ubuntu-24.04
     timeout-minutes: 240

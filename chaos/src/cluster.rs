@@ -198,7 +198,9 @@ impl Cluster {
                     nodes,
                 },
             )?;
-            let process = self.process("gateway", id);
+            let mut process = self.process("gateway", id);
+            // A gateway that tried a node's own address would find its way round a cut link.
+            process.set_variable("WAGGLE_LISTED_ADDRESSES_ONLY", Some("1".to_owned()));
             self.gateways.insert(id, Member { process, listen, admin });
         }
         Ok(())

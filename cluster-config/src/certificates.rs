@@ -24,6 +24,8 @@ mod renew;
 
 pub use expiry::{HttpsStatus, expiries};
 pub use load::load;
+#[doc(hidden)]
+pub use make::is_from_seed;
 pub use make::{create, create_ca, create_from_seed};
 pub use renew::{ensure, renew};
 

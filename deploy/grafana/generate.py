@@ -11,7 +11,7 @@ from grafana_foundation_sdk.models import dashboard as model
 SOURCE = model.DataSourceRef(type_val="prometheus", uid="${datasource}")
 JOBS = 'job=~"waggle-(node|gateway)"'
 SERVER_ERRORS = 'outcome=~"service_unavailable|internal_error"'
-RECALLS = 'operation=~"query_graph|prime_context|recall_for_prompt"'
+RECALLS = 'operation=~"query_graph|prime_context|recall_for_prompt|search|get_context"'
 
 Panel = stat.Panel | timeseries.Panel
 
@@ -26,8 +26,17 @@ def rate(metric: str, by: str, *matchers: str) -> str:
 
 
 def events(metric: str, by: str, *matchers: str) -> str:
-    """A counter has no series until its first event, so show zero until then."""
-    return f"{rate(metric, by, *matchers)} or on () vector(0)"
+    """A counter has no series until its first event, and a rate misses what it had by its first scrape. So that is added."""
+    counter = series(metric, *matchers)
+    # A process whose scrapes have failed may have counted for long.
+    known = f"unless on (job, instance) ({series('up', JOBS)} offset 1m == 0)"
+    first = f"(({counter} unless {counter} offset 1m) {known}) / 60"
+    return f"sum by ({by}) ({first} or rate({counter}[$__rate_interval])) or on () {zero_while('up', JOBS)}"
+
+
+def zero_while(metric: str, *matchers: str) -> str:
+    """Zero means calm only as long as somebody is scraped who could report trouble."""
+    return f"0 * (max({series(metric, *matchers)}) > 0)"
 
 
 def quantile(q: float, metric: str, by: str, *matchers: str) -> str:
@@ -48,7 +57,10 @@ def number(title: str, unit: str, expr: str, *, red_from: float | None = None, r
     thresholds = dashboard.ThresholdsConfig().mode(model.ThresholdsMode.ABSOLUTE).steps(steps)
     query = prometheus.Dataquery().expr(expr).instant().ref_id("A")
     panel = stat.Panel().title(title).datasource(SOURCE).unit(unit).thresholds(thresholds)
-    return panel.span(4).height(4).with_target(query)
+    # Without a mapping, no data takes the colour of the lowest threshold.
+    grey = model.ValueMappingResult(color="text", text="No data")
+    no_data = model.DashboardSpecialValueMapOptions(match=model.SpecialValueMatch.NULL_AND_NAN, result=grey)
+    return panel.mappings([model.SpecialValueMap(options=no_data)]).span(4).height(4).with_target(query)
 
 
 def overview() -> list[Panel]:
@@ -58,9 +70,11 @@ def overview() -> list[Panel]:
     leaderless = f"max by (site, shard) ({series('waggle_raft_has_leader')}) == bool 0"
     free = f"{series('waggle_storage_available_bytes')} / {series('waggle_storage_capacity_bytes')}"
     conditions = f"max by (severity, name) ({series('waggle_condition')}) > 0"
-    expiry = f"min({series('waggle_certificate_expires_at_seconds')}) - time()"
+    # As in the alert, an HTTPS certificate counts only in the last quarter of its life.
+    in_time = f"{series('waggle_certificate_overdue_at_seconds')} > time()"
+    expiry = f"min({series('waggle_certificate_expires_at_seconds')} unless {in_time}) - time()"
     return [
-        graph("Conditions", "none", f"{conditions} or on () vector(0)", "{{severity}} {{name}}").span(24).height(6),
+        graph("Conditions", "none", f"{conditions} or on () 0 * count({series('waggle_condition')})", "{{severity}} {{name}}").span(24).height(6),
         number("Processes down", "none", f"sum(1 - {series('up', JOBS)})", red_from=1),
         number("Shards without a leader", "none", f"sum({leaderless})", red_from=1),
         number("Shards missing a replica", "none", f"sum(({lacking}) {on_leader})", red_from=1),
@@ -107,6 +121,7 @@ def consensus() -> list[Panel]:
 def recall() -> list[Panel]:
     latency = "waggle_node_call_duration_seconds"
     calls = rate("waggle_gateway_calls_total", "operation, outcome", RECALLS)
+    in_memory = series("waggle_storage_bytes", 'kind="index"')
     return [
         graph("Recall calls", "reqps", calls, "{{operation}} {{outcome}}"),
         graph("Query latency, median", "s", quantile(0.5, latency, "instance", 'call="query"')),
@@ -117,7 +132,9 @@ def recall() -> list[Panel]:
         graph("Texts without an embedding", "none", series("waggle_embedding_awaited")),
         graph("Encoder queue", "none", series("waggle_embedding_queue_length")),
         graph("Encoder failures", "ops", events("waggle_embedding_failures_total", "instance")),
-        graph("Index memory", "bytes", series("waggle_storage_bytes", 'kind="index"')),
+        graph("Index memory", "bytes", in_memory),
+        graph("Index memory, of its budget", "percentunit", f"{in_memory} / ignoring (kind) {series('waggle_index_budget_bytes')}"),
+        graph("Memories", "none", f"sum by (site) ({series('waggle_memories')})", "{{site}}"),
         graph("Tenants with a loaded index", "none", series("waggle_index_tenants")),
     ]
 

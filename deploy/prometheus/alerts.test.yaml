@@ -533,3 +533,46 @@ tests:
       - expr: count(max_over_time(ALERTS{site="a",severity="page",alertstate="firing"}[30m]))
         eval_time: 30m
         exp_samples: [{ value: 1 }]
+  # A dead node gives one page, which names it, and no ticket for its condition.
+  - interval: 1m
+    input_series:
+      - { series: 'up{job="waggle-node",site="a",instance="n2"}', values: 1+0x30 0+0x90 }
+      - { series: 'waggle_shard_replicas_healthy{site="a",instance="n1",shard="shd_1"}', values: 3+0x30 2+0x90 }
+      - { series: 'waggle_shard_voters{site="a",instance="n1",shard="shd_1"}', values: 3+0x120 }
+      - { series: 'waggle_raft_is_leader{site="a",instance="n1",shard="shd_1"}', values: 1+0x120 }
+      - { series: 'waggle_cause{site="a",instance="g1",name="node_unreachable",severity="critical",node="nod_2"}', values: 0+0x30 1+0x90 }
+      - { series: 'waggle_condition{site="a",instance="g1",name="node_unreachable",severity="warning"}', values: 0+0x30 1+0x90 }
+    alert_rule_test:
+      - { alertname: WaggleCondition, eval_time: 110m }
+      - { alertname: WaggleCriticalCondition, eval_time: 110m }
+      - alertname: WaggleQuorumAtRisk
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { site: a, name: node_unreachable, node: nod_2, severity: page }
+            exp_annotations:
+              summary: "nod_2 has the condition node_unreachable. Shards that lose their quorum if one more replica fails: 1"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglequorumatrisk
+  # A full disk has its own page.
+  - interval: 1m
+    input_series:
+      - { series: 'waggle_storage_read_only{site="a",instance="n2"}', values: 0+0x30 1+0x90 }
+      - { series: 'waggle_shard_replicas_healthy{site="a",instance="n1",shard="shd_1"}', values: 3+0x30 2+0x90 }
+      - { series: 'waggle_shard_voters{site="a",instance="n1",shard="shd_1"}', values: 3+0x120 }
+      - { series: 'waggle_raft_is_leader{site="a",instance="n1",shard="shd_1"}', values: 1+0x120 }
+    alert_rule_test:
+      - { alertname: WaggleQuorumAtRisk, eval_time: 110m }
+  # Certificates that end on the same day give one page.
+  - interval: 1m
+    input_series:
+      - { series: 'waggle_cause{site="a",name="certificate_expiring",severity="warning",node="nod_1"}', values: 1+0x30 0+0x90 }
+      - { series: 'waggle_cause{site="a",name="certificate_expiring",severity="critical",node="nod_1"}', values: 0+0x30 1+0x90 }
+      - { series: 'waggle_cause{site="a",name="certificate_expiring",severity="critical",node="nod_2"}', values: 0+0x30 1+0x90 }
+    alert_rule_test:
+      - { alertname: WaggleCriticalCondition, eval_time: 30m }
+      - alertname: WaggleCriticalCondition
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { site: a, name: certificate_expiring, severity: page }
+            exp_annotations:
+              summary: "The condition certificate_expiring holds; waggle status has its cause"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglecriticalcondition

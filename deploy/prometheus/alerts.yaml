@@ -46,17 +46,27 @@ groups:
         annotations:
           summary: "Shards without a leader: {{ $value }}; their tenants get service_unavailable"
           runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#waggleshardwithoutleader
-      - alert: WaggleQuorumAtRisk
+      - record: waggle:shards_at_risk
         expr: |
           count by (site) (
             waggle_shard_replicas_healthy < waggle_shard_voters
             and waggle_shard_replicas_healthy <= floor(waggle_shard_voters / 2) + 1
             and waggle_raft_is_leader == 1
           )
+      - record: waggle:failed_nodes
+        expr: max by (site, name, node) (waggle_cause{name=~"node_unreachable|replica_stalled|replica_damaged"}) > 0
+      - alert: WaggleQuorumAtRisk
+        # It names the failed node if a gateway knows it, and leaves a fault to its own page.
+        expr: |
+          (
+            waggle:shards_at_risk * on (site) group_right () waggle:failed_nodes
+            or on (site) waggle:shards_at_risk
+          )
+          unless on (site) ALERTS{alertname=~"Waggle(ShardWithoutLeader|ReplicaHalted|ReplicaDamaged|DiskStandsStill|DiskReserveReached)",alertstate="firing"}
         for: 10m
         labels: { severity: page }
         annotations:
-          summary: "Shards that lose their quorum if one more replica fails: {{ $value }}"
+          summary: "{{ with $labels.node }}{{ . }} has the condition {{ $labels.name }}. {{ end }}Shards that lose their quorum if one more replica fails: {{ $value }}"
           runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglequorumatrisk
       - alert: WaggleUnderReplicated
         expr: |
@@ -120,7 +130,10 @@ groups:
       - alert: WaggleCriticalCondition
         # It leaves out the conditions that have an alert of their own, and faults that page already.
         expr: |
-          max by (site, name) (waggle_condition{severity="critical",name!~"replica_damaged|replicas_disagree|no_spare_node"}) > 0
+          max by (site, name) (
+            waggle_condition{severity="critical",name!~"replica_damaged|replicas_disagree|no_spare_node"}
+            or waggle_cause{severity="critical",name=~"certificate_expiring|backup_old"}
+          ) > 0
           unless on (site) ALERTS{alertname=~"Waggle(Outage|ShardWithoutLeader|ReplicaHalted|DiskStandsStill|DiskReserveReached)",alertstate="firing"}
         for: 4m
         labels: { severity: page }
@@ -129,7 +142,8 @@ groups:
           runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglecriticalcondition
       - alert: WaggleCondition
         expr: |
-          max by (site, name) (waggle_condition{severity="warning",name!~"under_replicated|node_damaged|embedding_failing|upgrade_unfinished|peer_disconnected|repair_paused|zone_majority|certificate_expiring|backup_missing|backup_old|archive_behind"}) > 0
+          max by (site, name) (waggle_condition{severity="warning",name!~"under_replicated|node_damaged|embedding_failing|upgrade_unfinished|peer_disconnected|peer_differs|repair_paused|zone_majority|certificate_expiring|backup_missing|backup_old|archive_behind"}) > 0
+          unless on (site, name) label_replace(ALERTS{alertname="WaggleNodeDown",alertstate="firing"}, "name", "node_unreachable", "", "")
         for: 15m
         labels: { severity: ticket }
         annotations:

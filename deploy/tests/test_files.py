@@ -16,6 +16,8 @@ class Files(Case):
         run("promtool", "test", "rules", tests)
         runbook = (ROOT / "docs/operate/alerts.md").read_text()
         for rule in yaml.safe_load(RULES.read_text())["groups"][0]["rules"]:
+            if "record" in rule:
+                continue
             name = rule["alert"]
             self.assertIn(f"alertname: {name}\n", tests.read_text())
             self.assertIn(f"## {name}\n", runbook)
@@ -84,7 +86,7 @@ class Files(Case):
         self.assertEqual([container["volumeMounts"][-1]["name"], pod["volumes"][-1]["name"]], ["identity"] * 2)
 
     def test_systemd_units(self) -> None:
-        for role in ("node", "gateway", "curator", "backup", "drill", "standalone"):
+        for role in ("node", "gateway", "curator", "backup", "drill", "standalone", "cert-renew"):
             text = (DEPLOY / f"systemd/waggle-{role}.service").read_text()
             unit = self.dir / f"waggle-{role}.service"
             unit.write_text(text.replace("ExecStart=waggle", f"ExecStart={WAGGLE}"))

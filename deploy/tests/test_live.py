@@ -109,8 +109,8 @@ class Live(Case):
     def start_prometheus(self, sites: dict[str, Site]) -> None:
         rules = yaml.safe_load((DEPLOY / "prometheus/alerts.yaml").read_text())
         # alerts.test.yaml checks the real durations. Disk trends depend on what else runs on this machine.
-        kept = [rule for rule in rules["groups"][0]["rules"] if rule["alert"] != "WaggleDiskWillFill"]
-        rules["groups"][0]["rules"] = [rule | {"for": "5s"} for rule in kept]
+        kept = [rule for rule in rules["groups"][0]["rules"] if rule.get("alert") != "WaggleDiskWillFill"]
+        rules["groups"][0]["rules"] = [rule | {"for": "5s"} if "alert" in rule else rule for rule in kept]
         (self.dir / "alerts.yaml").write_text(yaml.safe_dump(rules))
         jobs = [
             {

@@ -1,6 +1,7 @@
 //! What is wrong with the cluster: the one list behind `waggle status`, Studio and the gauge `waggle_condition`.
 
 mod backups;
+mod causes;
 mod nodes;
 mod replicas;
 
@@ -18,6 +19,9 @@ use crate::state::App;
 pub(crate) use replicas::{under_replicated, unreached};
 
 const CERTIFICATE_NOTICE: i64 = 14 * Millis::DAY;
+const CERTIFICATE_DEADLINE: i64 = 3 * Millis::DAY;
+/// Far more than the time for which a gateway waits for the nodes' status.
+const GATEWAY_SKEW_MAX: i64 = 60 * Millis::SECOND;
 /// Clocks that differ by less are not reported.
 const CLOCK_SKEW_MAX: i64 = 300 * Millis::SECOND;
 /// A message names this many shards, and counts the rest.
@@ -43,6 +47,10 @@ output! {
         severity: Severity,
         message: String,
         remedy: String,
+        /// The node at fault, if it is one.
+        node?: String,
+        /// The name of the condition of which this one is only a consequence.
+        caused_by?: String,
     }
 }
 
@@ -80,6 +88,8 @@ kinds! {
     NODE_DEGRADED = "node_degraded" Warning,
     PEER_DISCONNECTED = "peer_disconnected" Warning,
     PEER_SHARES_NOTHING = "peer_shares_nothing" Warning,
+    PEER_BLOCKED = "peer_blocked" Warning,
+    PEER_DIFFERS = "peer_differs" Warning,
     REPAIR_PAUSED = "repair_paused" Warning,
     ZONE_MAJORITY = "zone_majority" Warning,
     CERTIFICATE_EXPIRING = "certificate_expiring" Warning,
@@ -90,6 +100,7 @@ kinds! {
     BACKUP_LOCATION = "backup_location" Warning,
     BACKUP_SAME_DISK = "backup_same_disk" Warning,
     BACKUP_OTHER_LINES = "backup_other_lines" Warning,
+    CLOCK_DIFFERS = "clock_differs" Warning,
     TIMESTAMPS_AHEAD = "timestamps_ahead" Warning,
     INDEX_BUDGET_LOW = "index_budget_low" Warning,
     GATEWAY_WARNING = "gateway_warning" Warning,
@@ -102,7 +113,32 @@ impl Kind {
             severity: self.1,
             message: message.into(),
             remedy: remedy.into(),
+            ..Condition::default()
         }
+    }
+}
+
+impl Condition {
+    fn on(self, node: NodeId) -> Self {
+        Self {
+            node: node.to_string(),
+            ..self
+        }
+    }
+
+    fn critical_if(self, is_critical: bool) -> Self {
+        let severity = if is_critical { Severity::Critical } else { self.severity };
+        Self { severity, ..self }
+    }
+
+    fn is(&self, kind: Kind) -> bool {
+        self.name == kind.0
+    }
+}
+
+impl Severity {
+    fn word(self) -> &'static str {
+        if self == Self::Critical { "critical" } else { "warning" }
     }
 }
 
@@ -122,6 +158,18 @@ impl Cluster<'_> {
     fn findings(&self) -> impl Iterator<Item = (NodeId, &wire::NodeFindings)> {
         let present = self.nodes().map(|node| node.id);
         present.filter_map(|node| Some((NodeId(node), self.status(node)?.findings.as_ref()?)))
+    }
+
+    /// The median of the clocks of the nodes that answer.
+    fn time(&self) -> Option<Millis> {
+        let mut times = Vec::from_iter(
+            self.nodes()
+                .filter_map(|node| self.status(node.id))
+                .map(|status| status.wall_ms),
+        );
+        times.retain(|time| *time > 0);
+        times.sort_unstable();
+        times.get(times.len() / 2).copied().map(Millis)
     }
 
     fn nodes(&self) -> impl Iterator<Item = &wire::NodeInfo> {
@@ -152,13 +200,15 @@ fn shard_names(shards: &[u32]) -> String {
 pub(crate) fn of(app: &App, statuses: &Statuses) -> Vec<Condition> {
     let now = app.clock.wall();
     let mut all = match app.cluster.known_placement() {
-        Some(placement) => of_cluster(
-            &Cluster {
+        Some(placement) => {
+            let cluster = Cluster {
                 placement: &placement,
                 statuses,
-            },
-            now,
-        ),
+            };
+            let mut all = of_cluster(&cluster, now);
+            all.extend(short_list(&cluster, &app.cluster.listed_nodes()));
+            all
+        }
         None => vec![SHARD_UNAVAILABLE.with(
             "this gateway has reached no node",
             "start the nodes, and check gateway.nodes, the network and the certificates",
@@ -181,8 +231,20 @@ pub(crate) fn of(app: &App, statuses: &Statuses) -> Vec<Condition> {
             None => GATEWAY_WARNING.with(warning, "check this gateway's configuration"),
         });
     }
+    causes::mark(&mut all);
     all.sort_by_key(|condition| condition.severity);
     all
+}
+
+/// A gateway that starts knows only the listed nodes. With fewer than three nodes, a failure stops the cluster anyway.
+fn short_list(cluster: &Cluster<'_>, listed: &[u64]) -> Option<Condition> {
+    let present = cluster.nodes().filter(|node| listed.contains(&node.id)).count();
+    (present < 2 && cluster.nodes().count() >= 3).then(|| {
+        GATEWAY_WARNING.with(
+            format!("gateway.nodes names only {present} of the cluster's nodes, so one failure can keep this gateway from starting"),
+            "list three nodes there; it takes effect at this gateway's next start",
+        )
+    })
 }
 
 fn of_cluster(cluster: &Cluster<'_>, now: Millis) -> Vec<Condition> {
@@ -192,7 +254,7 @@ fn of_cluster(cluster: &Cluster<'_>, now: Millis) -> Vec<Condition> {
         let mut expiries = findings.certificates.clone();
         // A standalone server reports that one as a gateway.
         expiries.remove("https");
-        all.extend(certificates(&node.to_string(), &expiries, now));
+        all.extend(certificates(&node.to_string(), &expiries, now).map(|condition| condition.on(node)));
         for (peer, cause) in &findings.lost_peers {
             let cause = if cause.is_empty() {
                 String::new()
@@ -210,15 +272,38 @@ fn of_cluster(cluster: &Cluster<'_>, now: Millis) -> Vec<Condition> {
                 missing.clone(),
             ));
         }
+        for (peer, blockage) in &findings.blocked_peers {
+            let (cause, remedy) = blockage.rsplit_once("; ").unwrap_or((blockage, ""));
+            all.push(PEER_BLOCKED.with(
+                format!("changes do not arrive between this site and {peer}: {cause}"),
+                remedy,
+            ));
+        }
+        for (peer, count) in findings.differing_peers.iter().filter(|(_, count)| **count > 0) {
+            all.push(PEER_DIFFERS.with(
+                format!("{count} records of the peer {peer} are missing or different here"),
+                format!("run `waggle site verify {peer}`, which repairs them"),
+            ));
+        }
         if findings.insufficient_index_bytes > 0 {
             let mebibytes = findings.insufficient_index_bytes >> 20;
             all.push(INDEX_BUDGET_LOW.with(
                 format!("the recall indexes in use on {node} need more than {mebibytes} MiB, so searches are slower or incomplete"),
                 "raise recall.index_bytes_max on that node, and restart it",
-            ));
+            ).on(node));
         }
     }
-    all.extend(backups::conditions(cluster, now));
+    let nodes_time = cluster.time().filter(|time| (now.0 - time.0).abs() > GATEWAY_SKEW_MAX);
+    if let Some(time) = nodes_time {
+        let direction = if now > time { "ahead of" } else { "behind" };
+        let seconds = (now.0 - time.0).abs() / Millis::SECOND;
+        all.push(CLOCK_DIFFERS.with(
+            format!("this gateway's clock is {seconds} s {direction} that of the nodes"),
+            "run NTP on every machine; keys and sign-ins end by this gateway's clock",
+        ));
+    }
+    // The nodes have dated the backups.
+    all.extend(backups::conditions(cluster, nodes_time.unwrap_or(now)));
     let newest = cluster.findings().map(|(_, findings)| findings.newest_stamp).max();
     all.extend(newest.filter(|at| at - now.0 > CLOCK_SKEW_MAX).map(|at| {
         TIMESTAMPS_AHEAD.with(
@@ -269,20 +354,18 @@ fn certificates(owner: &str, expiries: &BTreeMap<String, i64>, now: Millis) -> i
         } else {
             (CERTIFICATE_EXPIRED, "expired")
         };
-        kind.with(format!("the {what} of {owner} {verb} at {}", time(*at)), remedy)
+        let condition = kind.with(format!("the {what} of {owner} {verb} at {}", time(*at)), remedy);
+        condition.critical_if(*at - now.0 < CERTIFICATE_DEADLINE)
     })
 }
 
 pub(crate) fn set_gauges(conditions: &[Condition]) {
+    // The label is the severity of the kind, so that a series stays the same when its condition turns critical.
     for Kind(name, severity) in KINDS {
-        let severity = if *severity == Severity::Critical {
-            "critical"
-        } else {
-            "warning"
-        };
         let count = conditions.iter().filter(|condition| condition.name == *name).count();
-        metrics::gauge!("waggle_condition", "name" => *name, "severity" => severity).set(count as f64);
+        metrics::gauge!("waggle_condition", "name" => *name, "severity" => severity.word()).set(count as f64);
     }
+    causes::set_gauges(conditions);
 }
 
 #[cfg(test)]

@@ -25,6 +25,10 @@ pub(crate) fn describe() {
         "waggle_condition",
         "How many conditions of each name `waggle status` reports."
     );
+    describe_gauge!(
+        "waggle_cause",
+        "1 for each condition that is no consequence of another, with its present severity and its node."
+    );
     describe_gauge!("waggle_gateway_inflight_requests", "Requests in flight.");
     describe_counter!(
         "waggle_gateway_rejected_requests_total",

@@ -60,14 +60,29 @@ impl Listen {
 
 /// Opens a channel to a node that the gateway learns of while it runs.
 #[derive(Clone)]
-pub struct Connect(Arc<Open>);
+pub struct Connect(Arc<Open>, Option<Arc<Advertised>>);
 
 type Open = dyn Fn(NodeId, &str) -> Result<Channel, String> + Send + Sync;
+
+type Advertised = dyn Fn(NodeId, &str) + Send + Sync;
 
 impl Connect {
     /// With a function of the node and its address (host:port).
     pub fn by(open: impl Fn(NodeId, &str) -> Result<Channel, String> + Send + Sync + 'static) -> Self {
-        Self(Arc::new(open))
+        Self(Arc::new(open), None)
+    }
+
+    /// Also tells where the cluster says that a node of [`GatewayOptions::nodes`] is, whose channel is never replaced.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn on_advertised(self, note: impl Fn(NodeId, &str) + Send + Sync + 'static) -> Self {
+        Self(self.0, Some(Arc::new(note)))
+    }
+
+    pub(crate) fn note_advertised(&self, node: NodeId, address: &str) {
+        if let Some(note) = &self.1 {
+            note(node, address);
+        }
     }
 
     /// For a cluster of one process: there is nothing to learn.

@@ -4,10 +4,11 @@ pub(crate) mod export;
 mod log;
 
 use std::collections::HashMap;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use http::HeaderMap;
+use http::Request;
 use opentelemetry::propagation::TextMapPropagator as _;
 use opentelemetry::trace::{SpanContext, TraceContextExt as _};
 use opentelemetry_sdk::propagation::TraceContextPropagator;
@@ -20,6 +21,8 @@ use crate::fault::Fault;
 
 /// Of the gateway's phases, and of answers from nodes, that a request keeps as spans. Its sums count all.
 const SPANS_MAX: usize = 64;
+/// What W3C Trace Context asks every system to pass on.
+const TRACESTATE_BYTES_MAX: usize = 512;
 
 tokio::task_local! {
     static CURRENT: Trace;
@@ -44,6 +47,11 @@ struct Record {
     surface: &'static str,
     request_id: String,
     parent: Option<SpanContext>,
+    /// The other end of the connection, and the client that a proxy names.
+    address: Option<IpAddr>,
+    forwarded_for: Option<IpAddr>,
+    /// The tool of an MCP call.
+    tool: Option<&'static str>,
     started: Instant,
     operation: Option<&'static str>,
     tenant: Option<String>,
@@ -83,12 +91,19 @@ struct Answer {
 }
 
 impl Trace {
-    pub(crate) fn new(surface: &'static str, request_id: &str, headers: &HeaderMap) -> Self {
-        let parent = headers.get("traceparent").and_then(|value| value.to_str().ok());
+    pub(crate) fn new<B>(surface: &'static str, request_id: &str, request: &Request<B>) -> Self {
+        let header = |name: &str| request.headers().get_all(name).iter().next_back()?.to_str().ok();
+        let last_hop = header("x-forwarded-for").and_then(|hops| hops.rsplit(',').next());
         Self(Arc::new(Mutex::new(Record {
             surface,
             request_id: request_id.to_owned(),
-            parent: parent.and_then(span_context),
+            parent: header("traceparent").and_then(|parent| span_context(parent, header("tracestate"))),
+            address: request
+                .extensions()
+                .get::<SocketAddr>()
+                .map(|peer| peer.ip().to_canonical()),
+            forwarded_for: last_hop.and_then(|hop| hop.trim().parse().ok()),
+            tool: None,
             started: Instant::now(),
             operation: None,
             tenant: None,
@@ -102,6 +117,21 @@ impl Trace {
             outcome: Outcome::Served,
             code: "none",
         })))
+    }
+
+    /// Notes a tool call with the W3C context of its `_meta`. That is the agent's, so it goes before a header, which may be a proxy's.
+    pub(crate) fn tool_call(&self, tool: &'static str, traceparent: Option<&str>, tracestate: Option<&str>) {
+        let mut record = self.0.lock();
+        record.tool = Some(tool);
+        if let Some(parent) = traceparent.and_then(|parent| span_context(parent, tracestate)) {
+            record.parent = Some(parent);
+        }
+    }
+
+    /// Ends a request that was sent to a foreign name, or by a foreign page.
+    pub(crate) fn turn_away(self, fault: &Fault) {
+        metrics::counter!("waggle_gateway_rejected_requests_total", "reason" => "host").increment(1);
+        self.0.lock().end(Some(fault));
     }
 
     /// The trace of this task, to be passed to another.
@@ -120,11 +150,6 @@ pub(crate) async fn within<T>(trace: Option<Trace>, work: impl Future<Output = T
 
 fn update(change: impl FnOnce(&mut Record)) {
     let _ = CURRENT.try_with(|trace| change(&mut trace.0.lock()));
-}
-
-/// Takes a W3C `traceparent`, unless the request has one already.
-pub(crate) fn parent(traceparent: Option<&str>) {
-    update(|record| record.parent = record.parent.take().or_else(|| span_context(traceparent?)));
 }
 
 /// Names the holder of a credential whose secret is right, even if it is no longer valid.
@@ -227,8 +252,10 @@ impl Drop for Timer {
     }
 }
 
-fn span_context(traceparent: &str) -> Option<SpanContext> {
-    let carrier = HashMap::from([("traceparent".to_owned(), traceparent.to_owned())]);
+fn span_context(traceparent: &str, tracestate: Option<&str>) -> Option<SpanContext> {
+    let mut carrier = HashMap::from([("traceparent".to_owned(), traceparent.to_owned())]);
+    let state = tracestate.filter(|state| state.len() <= TRACESTATE_BYTES_MAX);
+    carrier.extend(state.map(|state| ("tracestate".to_owned(), state.to_owned())));
     let context = TraceContextPropagator::new().extract(&carrier);
     Some(context.span().span_context().clone()).filter(SpanContext::is_valid)
 }
@@ -241,7 +268,7 @@ mod tests {
     fn only_a_valid_trace_id_is_taken() {
         let id = "0123456789abcdef0123456789abcdef";
         let of = |version: &str, id: &str, rest: &str| {
-            span_context(&format!("{version}-{id}-00aa00aa00aa00aa-01{rest}"))
+            span_context(&format!("{version}-{id}-00aa00aa00aa00aa-01{rest}"), None)
                 .map(|parent| parent.trace_id().to_string())
         };
         assert_eq!(of("00", id, "").as_deref(), Some(id));

@@ -9,6 +9,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use waggle_tests::cluster::{Cluster, WHOLE_MAX};
 use waggle_tests::mcp::{Answer, Client};
+use waggle_tests::site::eventually;
 use waggle_tests::workspace;
 
 const WRITES: usize = 30;
@@ -163,5 +164,25 @@ async fn a_node_ends_while_another_one_hangs_and_bounded_reads_show_what_was_wri
     cluster.resume(3)?;
     cluster.start_node(2)?;
     cluster.whole().await?;
+    cluster.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_gateway_follows_a_listed_node_to_its_new_address() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut cluster = Cluster::start(&folder.path().join("data"), 1)?;
+    cluster.whole().await?;
+    cluster.stop_node(2)?;
+    let file = &cluster.node(2)?.config;
+    let old = waggle_tests::company::text(&cluster.dev.ready, "/nodes/1/addr");
+    let new = std::net::TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+    std::fs::write(file, std::fs::read_to_string(file)?.replace(old, &new.to_string()))?;
+    cluster.start_node(2)?;
+    eventually(async || {
+        let status = cluster.admin("/status").await?;
+        ensure!(status["nodes"][1]["answers"] == true, "{status}");
+        Ok(())
+    })
+    .await?;
     cluster.stop()
 }

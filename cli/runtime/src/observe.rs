@@ -19,10 +19,20 @@ const GAUGE_AGE_MAX: Duration = Duration::from_secs(300);
 /// How often the runtime is asked to go on with something. More often would wake an idle machine for nothing.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
+/// A debug build takes another age, so that a test sees within a minute which gauges are not kept up.
+fn gauge_age_max() -> Duration {
+    let given = std::env::var("WAGGLE_GAUGE_SECONDS")
+        .ok()
+        .filter(|_| cfg!(debug_assertions));
+    given
+        .and_then(|seconds| seconds.parse().ok())
+        .map_or(GAUGE_AGE_MAX, Duration::from_secs)
+}
+
 pub fn start(tasks: &Tasks) -> Result<PrometheusHandle> {
     let handle = PrometheusBuilder::new()
         .set_buckets(BUCKETS)
-        .map(|builder| builder.idle_timeout(MetricKindMask::GAUGE, Some(GAUGE_AGE_MAX)))
+        .map(|builder| builder.idle_timeout(MetricKindMask::GAUGE, Some(gauge_age_max())))
         .and_then(PrometheusBuilder::install_recorder)
         .context("start the metrics")?;
     describe();

@@ -10,13 +10,15 @@ use waggle_client::output::{OutputArgs, cell, table};
 use waggle_config::keys::{self, Role};
 use waggle_config::problem::{Problem, Problems};
 use waggle_config::raw::Raw;
-use waggle_config::{GatewayConfig, checked, explain, identity};
+use waggle_config::{checked, explain};
 
 use crate::config_file::{load, variables};
+use crate::roles::preflight::{self, Process};
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Verb {
-    /// Validate a file and its environment overrides, offline. Lists all problems and exits with 78 if there are any.
+    /// Validate a file and its environment overrides, offline. Lists all problems and exits with 78 if there are any. It warns of
+    /// the files that it names and that cannot be used on this machine.
     Check(Check),
     /// Show the values set in a file, or with --effective all values.
     Show(Show),
@@ -99,7 +101,7 @@ fn check(args: &Check) -> Result<()> {
         let found = match role {
             Role::Node => checked::node(&raw).err(),
             Role::Gateway => checked::gateway(&raw)
-                .map(|config| warnings = warnings_of(&config))
+                .map(|config| warnings = config.warnings().to_vec())
                 .err(),
         };
         for problem in found.into_iter().flat_map(|found| found.0) {
@@ -111,22 +113,23 @@ fn check(args: &Check) -> Result<()> {
     if !problems.is_empty() {
         return Err(Problems(problems).into());
     }
+    let process = match roles[..] {
+        [Role::Node] => Process::Node,
+        [Role::Gateway] => Process::Gateway,
+        _ => Process::Standalone,
+    };
+    // The file may be checked on another machine than its own, so a file that cannot be read here is no error.
+    let findings = preflight::run(&raw, process)?;
+    for (key, error) in findings.errors() {
+        let role = if process == Process::Node { "node" } else { "gateway" };
+        warnings.push(format!("{key}: {error:#}; the {role} cannot start without it"));
+    }
+    warnings.extend(findings.warnings);
     let words: Vec<_> = roles.iter().map(|role| role.word()).collect();
     eprintln!("{} is valid for a {}", args.file.display(), words.join(" and a "));
     warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
     let report = json!({"file": args.file, "roles": words, "problems": [], "warnings": warnings});
     args.output.show(&report, String::new)
-}
-
-/// The file may be checked on another machine than the gateway's, so an unreadable secret is no error.
-fn warnings_of(config: &GatewayConfig) -> Vec<String> {
-    let secret = config
-        .sign_in()
-        .and_then(|sign_in| sign_in.provider_secret_file.as_deref());
-    let unreadable = secret.and_then(|file| identity::read_key(file).err());
-    let unreadable =
-        unreadable.map(|error| format!("sign_in.provider_secret_file: {error}; the gateway cannot start without it"));
-    config.warnings().iter().cloned().chain(unreadable).collect()
 }
 
 fn show(args: &Show) -> Result<()> {

@@ -12,11 +12,12 @@ use waggle_config::peer_tls::PeerTls;
 use waggle_config::runtime::clock::{Clock, System};
 use waggle_config::runtime::tasks::{Kind, Tasks};
 use waggle_config::{GatewayConfig, checked, identity};
-use waggle_domain::cluster::meta::NodeId;
 use waggle_gateway::{Connect, Gateway, GatewayOptions, Listen, Secret};
-use waggle_node::{Dial as _, TlsDial};
+use waggle_node::Dial as _;
 use waggle_runtime::{logging, metrics_listener, observe};
 
+use super::listed_nodes::ListedNodes;
+use super::preflight::{self, Process};
 use super::{dev, shutdown};
 
 #[derive(clap::Args)]
@@ -30,7 +31,9 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(args: Args) -> Result<()> {
-    let config = checked::gateway(&crate::config_file::load(&args.config))?;
+    let raw = crate::config_file::load(&args.config);
+    let config = checked::gateway(&raw)?;
+    let started = preflight::start(&args.config, &raw, Process::Gateway)?;
     let clock: Arc<dyn Clock> = Arc::new(System::new());
     let tls = PeerTls::load(config.tls().clone(), Role::Gateway, Arc::clone(&clock))?;
     let pepper = secret(config.pepper_file())?;
@@ -42,6 +45,7 @@ pub(crate) fn run(args: Args) -> Result<()> {
         pepper,
         cluster_secret,
         clock,
+        started,
         args.stop_with_stdin,
     )))
 }
@@ -52,6 +56,7 @@ async fn serve(
     pepper: Secret,
     cluster_secret: Secret,
     clock: Arc<dyn Clock>,
+    started: preflight::Started,
     stop_with_stdin: bool,
 ) -> Result<()> {
     let tasks = Tasks::new();
@@ -61,17 +66,12 @@ async fn serve(
     }
     let metrics = observe::start(&tasks)?;
     super::tls::watch(&tls, &tasks)?;
-    let dial = TlsDial::new(tls.clone(), &[]);
-    let nodes = config
-        .nodes()
-        .iter()
-        .map(|seed| {
-            let node = NodeId(seed.node);
-            Ok((node, dial.channel(node, &seed.address)?))
-        })
-        .collect::<Result<Vec<_>>>()
-        .context("understand gateway.nodes")?;
+    started.watch(&tasks)?;
+    let dial = Arc::new(ListedNodes::new(tls.clone(), config.nodes())?);
+    let nodes = dial.channels().collect();
+    let listed = Arc::clone(&dial);
     let connect = Connect::by(move |node, address| dial.channel(node, address).map_err(|error| error.to_string()));
+    let connect = connect.on_advertised(move |node, address| listed.note_advertised(node, address));
     dev::keep_files_private();
     let (public, admin) = listeners(&config, &clock, &tasks)?;
     let own = GatewayOptions {

@@ -27,6 +27,7 @@ use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use waggle_runtime::{channel, logging, metrics_listener, observe};
 
 use super::bootstrap::Bootstrap;
+use super::preflight::{self, Process};
 use super::prepare::{self, Claimed, WhenNew};
 use super::{dev, listen, open_files, shutdown};
 
@@ -54,12 +55,14 @@ pub(crate) struct Args {
 
 pub(crate) fn run(args: Args) -> Result<()> {
     dev::keep_files_private();
-    let config = checked::node(&crate::config_file::load(&args.config))?;
+    let raw = crate::config_file::load(&args.config);
+    let config = checked::node(&raw)?;
+    let started = preflight::start(&args.config, &raw, Process::Node)?;
     let clock: Arc<dyn Clock> = Arc::new(System::new());
     // Before anything is opened: without certificates there is no service.
     let tls = PeerTls::load(config.tls().clone(), Role::Node, Arc::clone(&clock))?;
     logging::start(config.log().filter(), config.log().format())?;
-    dev::runtime()?.block_on(Box::pin(serve(&args, config, tls, clock)))
+    dev::runtime()?.block_on(Box::pin(serve(&args, config, tls, clock, started)))
 }
 
 /// Waits while the database does not open on a full disk, because the data is sound and a restart would not help.
@@ -85,7 +88,13 @@ pub(super) async fn start_when_there_is_space(
     }
 }
 
-async fn serve(args: &Args, config: NodeConfig, tls: PeerTls, clock: Arc<dyn Clock>) -> Result<()> {
+async fn serve(
+    args: &Args,
+    config: NodeConfig,
+    tls: PeerTls,
+    clock: Arc<dyn Clock>,
+    started: preflight::Started,
+) -> Result<()> {
     let tasks = Tasks::new();
     shutdown::on_signals(&tasks)?;
     if args.stop_with_stdin {
@@ -93,6 +102,7 @@ async fn serve(args: &Args, config: NodeConfig, tls: PeerTls, clock: Arc<dyn Clo
     }
     let metrics = observe::start(&tasks)?;
     super::tls::watch(&tls, &tasks)?;
+    started.watch(&tasks)?;
     let dial: Arc<dyn Dial> = Arc::new(TlsDial::new(tls.clone(), config.dial()));
     let (claimed, origin) = tokio::select! {
         entered = enter(&config, &tls, Arc::clone(&dial)) => entered?,

@@ -15,10 +15,12 @@ use waggle_config::certificates::Role;
 use waggle_config::peer_tls::PeerTls;
 use waggle_config::runtime::clock::System;
 use waggle_domain::cluster::meta::{NodeId, NodeState, Placement};
-use waggle_node::{Dial, TlsDial};
+use waggle_node::Dial;
 use waggle_proto::seeds::{may_be_stray, most_told, votes};
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use waggle_proto::wire::{self, GetPlacementRequest};
+
+use super::listed_nodes::ListedNodes;
 
 const ATTEMPT_TIME_MAX: Duration = Duration::from_secs(10);
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(30);
@@ -42,12 +44,8 @@ pub(crate) struct Found {
 impl Found {
     pub(super) async fn of_gateway(config: &GatewayConfig, expected: &Expected) -> Result<Self> {
         let tls = PeerTls::load(config.tls().clone(), Role::Gateway, Arc::new(System::new()))?;
-        let dial = Arc::new(TlsDial::new(tls, &[]));
-        let mut channels = BTreeMap::new();
-        for seed in config.nodes() {
-            channels.insert(NodeId(seed.node), dial.channel(NodeId(seed.node), &seed.address)?);
-        }
-        Self::among(channels, dial, expected).await
+        let dial = Arc::new(ListedNodes::new(tls, config.nodes())?);
+        Self::among(dial.channels().collect(), dial, expected).await
     }
 
     pub(super) async fn among(
@@ -103,7 +101,7 @@ impl Found {
         (self.channels, self.answered, self.dial) = (later.channels, later.answered, later.dial);
     }
 
-    /// Takes a placement of the same cluster. Seeds keep their configured addresses.
+    /// Takes a placement of the same cluster. Seeds keep their channels, which also try the advertised address.
     pub(super) fn learn(&mut self, told: wire::Placement) -> Result<()> {
         self.placement = read(told)?;
         for node in self.placement.nodes.iter().filter(|node| node.state != NodeState::Gone) {

@@ -101,7 +101,7 @@ pub(crate) fn run(args: &Args, follower: &Backup<impl FnOnce() + Send + 'static>
         .as_deref()
         .map(|directory| Acme::prepare(directory, &args.url, &home.claimed.dir, &clock));
     let acme = acme.transpose()?;
-    let (node, gateway) = config::load(
+    let (node, gateway, started) = config::load(
         args,
         &home.claimed.dir,
         home.claimed.identity.node,
@@ -132,7 +132,7 @@ pub(crate) fn run(args: &Args, follower: &Backup<impl FnOnce() + Send + 'static>
     dev::runtime()?.block_on(Box::pin(serve(
         args,
         &home,
-        (&node, &gateway, acme),
+        (&node, &gateway, acme, started),
         clock,
         (backup, follower.finish),
     )))
@@ -155,13 +155,14 @@ fn refuse_cluster(dir: &DataDir) -> Result<()> {
 async fn serve(
     args: &Args,
     home: &Home,
-    (node_config, config, acme): (&NodeConfig, &GatewayConfig, Option<Acme>),
+    (node_config, config, acme, started): (&NodeConfig, &GatewayConfig, Option<Acme>, super::preflight::Started),
     clock: Arc<dyn Clock>,
     (backup, finish_backup): (Option<impl FnOnce() + Send + 'static>, fn()),
 ) -> Result<()> {
     let (tasks, dir) = (Tasks::new(), &home.claimed.dir);
     shutdown::on_signals(&tasks)?;
     let reload = super::tls::on_hangup(&tasks)?;
+    started.watch(&tasks)?;
     let metrics = observe::start(&tasks)?;
     let (mut public, admin) = gateway::listeners(config, &clock, &tasks)?;
     if let Some(acme) = &acme {

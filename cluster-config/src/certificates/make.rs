@@ -52,16 +52,32 @@ pub fn create_from_seed(
     subject: Subject,
     now: Millis,
 ) -> Result<(), CertificateError> {
-    // PKCS #8 encoding of an Ed25519 private key (RFC 8410), up to the key itself.
-    let mut der = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20".to_vec();
-    der.extend_from_slice(seed);
-    let key_pair = KeyPair::try_from(der)?;
+    let key_pair = key_of(seed)?;
     let ca = authority(now).self_signed(&key_pair)?;
     let made = Authority(Issuer::from_ca_cert_der(ca.der(), key_pair)?).sign(subject, now)?;
     identity::write(&files.ca, ca.pem().as_bytes(), Access::Everyone)?;
     identity::write(&files.key, made.key_pem.as_bytes(), Access::Owner)?;
     identity::write(&files.certificate, made.certificate_pem.as_bytes(), Access::Everyone)?;
     Ok(())
+}
+
+fn key_of(seed: &[u8; 32]) -> Result<KeyPair, CertificateError> {
+    // PKCS #8 encoding of an Ed25519 private key (RFC 8410), up to the key itself.
+    let mut der = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20".to_vec();
+    der.extend_from_slice(seed);
+    Ok(KeyPair::try_from(der)?)
+}
+
+/// Whether a file has the authority that [`create_from_seed`] makes of this seed.
+#[doc(hidden)]
+pub fn is_from_seed(ca: &Path, seed: &[u8; 32]) -> Result<bool, CertificateError> {
+    let public = key_of(seed)?.subject_public_key_info();
+    for der in certificates_in(ca, &read(ca)?)? {
+        if parse(ca, &der)?.public_key().raw == public {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 fn authority(now: Millis) -> CertificateParams {

@@ -25,7 +25,12 @@ fn backup(cluster: &Cluster<'_>, now: Millis) -> Option<Condition> {
     match cluster.findings().map(|(_, findings)| findings.last_backup_at).max()? {
         last if now.0 - last.max(created) <= BACKUP_AGE_MAX => None,
         0 => Some(BACKUP_MISSING.with("this cluster has never had a complete backup", remedy)),
-        last => Some(BACKUP_OLD.with(format!("the last complete backup began at {}", time(last)), remedy)),
+        last => {
+            let condition = BACKUP_OLD.with(format!("the last complete backup began at {}", time(last)), remedy);
+            // While continuous backup goes on, an old base loses nothing.
+            let archived = cluster.findings().map(|(_, findings)| findings.archived_until).max()?;
+            Some(condition.critical_if(now.0 - archived > BACKUP_AGE_MAX))
+        }
     }
 }
 

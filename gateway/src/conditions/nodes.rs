@@ -19,13 +19,15 @@ pub(super) fn add_conditions(cluster: &Cluster<'_>, all: &mut Vec<Condition>) {
     for id in cluster.nodes().map(|info| info.id) {
         let node = NodeId(id);
         let Some(status) = cluster.status(id) else {
-            all.push(NODE_UNREACHABLE.with(
-                format!("{node} does not answer, and no erasure completes without it"),
-                format!(
-                    "start it, and check its log, its certificate and its address in gateway.nodes; if it is lost, have a spare node join, and run \
-                     `waggle nodes decommission {id}`"
-                ),
-            ));
+            let mut message = format!("{node} does not answer, and no erasure completes without it");
+            let mut if_lost = format!("have a spare node join, and run `waggle nodes decommission {id}`");
+            if all.iter().any(|condition| condition.is(SHARD_UNAVAILABLE)) {
+                message = format!("{node} does not answer, and shards without a majority serve no reads or writes");
+                "see `waggle explain recovery`".clone_into(&mut if_lost);
+            }
+            let remedy =
+                format!("start it, and check its log, its certificate and its address; if it is lost, {if_lost}");
+            all.push(NODE_UNREACHABLE.with(message, remedy).on(node));
             continue;
         };
         add_resources(cluster, node, status, all);
@@ -35,7 +37,11 @@ pub(super) fn add_conditions(cluster: &Cluster<'_>, all: &mut Vec<Condition>) {
             .filter(|reason| !has_own_condition(cluster, reason))
         {
             let remedy = "see its log, and `waggle explain failures`";
-            all.push(NODE_DEGRADED.with(format!("{node} degraded: {reason}"), remedy));
+            all.push(
+                NODE_DEGRADED
+                    .with(format!("{node} degraded: {reason}"), remedy)
+                    .on(node),
+            );
         }
     }
     all.extend(upgrade(cluster));
@@ -71,22 +77,35 @@ fn add_resources(cluster: &Cluster<'_>, node: NodeId, status: &wire::NodeStatusR
             "{node} has only {} MiB of free disk space, and {effect}",
             status.disk_free_bytes >> 20
         );
-        all.push(DISK_SPACE_LOW.with(message, "free space on that disk, enlarge it, or add a node"));
+        let condition = DISK_SPACE_LOW.with(message, "free space on that disk, enlarge it, or add a node");
+        all.push(condition.on(node).critical_if(status.read_only));
     }
     if let Some(millis) = findings.sync_ms.filter(|millis| *millis >= SLOW_FROM_MS) {
         let message = format!("{node} has a slow disk: each sync takes {millis} ms or more");
-        all.push(DISK_SLOW.with(message, format!("check that disk and what else uses it; {drain}")));
+        all.push(
+            DISK_SLOW
+                .with(message, format!("check that disk and what else uses it; {drain}"))
+                .on(node),
+        );
     }
     if let Some(millis) = slow_round_trip(cluster, node.0) {
         let message = format!("{node} has a slow link: each round trip from another node takes {millis} ms or more");
-        all.push(NETWORK_SLOW.with(message, format!("check that machine's network; {drain}")));
+        all.push(
+            NETWORK_SLOW
+                .with(message, format!("check that machine's network; {drain}"))
+                .on(node),
+        );
     }
     if !findings.embedding_failure.is_empty() {
         let message = format!("{node} searches by keywords alone: {}", findings.embedding_failure);
-        all.push(EMBEDDING_FAILING.with(
-            message,
-            "check that service, its URL and its key; texts get their vectors once it works",
-        ));
+        all.push(
+            EMBEDDING_FAILING
+                .with(
+                    message,
+                    "check that service, its URL and its key; texts get their vectors once it works",
+                )
+                .on(node),
+        );
     }
 }
 

@@ -140,14 +140,16 @@ fn stalls(cluster: &Cluster<'_>) -> Vec<Condition> {
             shards.filter(|shard| is_stalled(cluster, info.id, *shard) && is_undamaged(cluster, info.id, *shard)),
         );
         (!stalled.is_empty()).then(|| {
-            REPLICA_STALLED.with(
-                format!(
-                    "{} answers, but its replica of {} is behind and makes no progress",
-                    NodeId(info.id),
-                    shard_names(&stalled)
-                ),
-                "check its disk and its log, and the leader's; a large snapshot may still be on its way",
-            )
+            REPLICA_STALLED
+                .with(
+                    format!(
+                        "{} answers, but its replica of {} is behind and makes no progress",
+                        NodeId(info.id),
+                        shard_names(&stalled)
+                    ),
+                    "check its disk and its log, and the leader's; a large snapshot may still be on its way",
+                )
+                .on(NodeId(info.id))
         })
     };
     cluster.nodes().filter_map(of_node).collect()
@@ -228,13 +230,17 @@ fn damage(cluster: &Cluster<'_>) -> Vec<Condition> {
                     .to_owned()
             };
             let message = format!("the replica of {} on {node} is damaged: {cause}", ShardId(shard.shard));
-            all.push(REPLICA_DAMAGED.with(message, remedy));
+            all.push(REPLICA_DAMAGED.with(message, remedy).on(node));
         }
         if let Some(cause) = findings.damage.values().next().filter(|_| all.len() == before) {
-            all.push(NODE_DAMAGED.with(
-                format!("{node} had a damaged replica, and is given no new one: {cause}"),
-                replace,
-            ));
+            all.push(
+                NODE_DAMAGED
+                    .with(
+                        format!("{node} had a damaged replica, and is given no new one: {cause}"),
+                        replace,
+                    )
+                    .on(node),
+            );
         }
     }
     all

@@ -3,7 +3,7 @@ use super::*;
 const NOW: Millis = Millis(100 * Millis::DAY);
 
 /// Nodes in these zones, of which the first three hold one shard. `change` edits what each answers.
-fn names(zones: &[&str], change: impl Fn(u64, &mut Option<wire::NodeFindings>)) -> Vec<String> {
+fn conditions(zones: &[&str], change: impl Fn(u64, &mut Option<wire::NodeFindings>)) -> Vec<Condition> {
     let node = |(id, zone): (u64, &&str)| wire::NodeInfo {
         id,
         zone: (*zone).to_owned(),
@@ -46,7 +46,91 @@ fn names(zones: &[&str], change: impl Fn(u64, &mut Option<wire::NodeFindings>)) 
         NOW,
     );
     assert!(found.iter().all(|condition| !condition.remedy.is_empty()));
-    found.into_iter().map(|condition| condition.name).collect()
+    found
+}
+
+fn names(zones: &[&str], change: impl Fn(u64, &mut Option<wire::NodeFindings>)) -> Vec<String> {
+    conditions(zones, change)
+        .into_iter()
+        .map(|condition| condition.name)
+        .collect()
+}
+
+/// What the table shows, each as its severity, name and node.
+fn shown(zones: &[&str], change: impl Fn(u64, &mut Option<wire::NodeFindings>)) -> Vec<String> {
+    let mut all = conditions(zones, change);
+    causes::mark(&mut all);
+    all.retain(|one| one.caused_by.is_empty());
+    all.iter()
+        .map(|one| format!("{} {} {}", one.severity.word(), one.name, one.node))
+        .collect()
+}
+
+#[test]
+fn a_cause_names_its_node_and_is_as_severe_as_its_consequences() {
+    let down = |node, findings: &mut Option<_>| _ = findings.take_if(|_| node == 2);
+    assert_eq!(shown(&["", "", ""], down), ["critical node_unreachable nod_2"]);
+    assert_eq!(shown(&["", "", "", ""], down), ["warning node_unreachable nod_2"]);
+    let stalled_on_a_low_disk = shown(&["", "", ""], |node, findings| {
+        let findings = findings.as_mut().unwrap();
+        findings.stalled_replicas.push(3);
+        findings.reserve_bytes = u64::from(node == 1);
+    });
+    assert_eq!(
+        stalled_on_a_low_disk,
+        ["critical replica_stalled nod_3", "warning disk_space_low nod_1"]
+    );
+}
+
+#[test]
+fn a_deadline_turns_a_warning_critical() {
+    let with = |change: &dyn Fn(&mut wire::NodeFindings)| {
+        shown(&["", "", ""], |_, found| change(found.as_mut().unwrap())).remove(0)
+    };
+    let ending_in =
+        |days: i64| with(&|found| _ = found.certificates.insert("own".to_owned(), NOW.0 + days * Millis::DAY));
+    assert_eq!(ending_in(4), "warning certificate_expiring nod_1");
+    assert_eq!(ending_in(2), "critical certificate_expiring nod_1");
+    let backup = |last, archived| with(&|found| (found.last_backup_at, found.archived_until) = (last, archived));
+    let old = NOW.0 - 2 * Millis::DAY;
+    assert_eq!(backup(old, old), "critical backup_old ");
+    assert_eq!(backup(old, NOW.0), "warning backup_old ");
+    assert_eq!(backup(0, 0), "warning backup_missing ");
+}
+
+#[test]
+fn a_gateway_is_told_of_its_clock_and_of_a_short_list() {
+    let node = |id| wire::NodeInfo {
+        id,
+        state: 1,
+        ..Default::default()
+    };
+    let placement = wire::Placement {
+        nodes: (1..=3).map(node).collect(),
+        ..Default::default()
+    };
+    let findings = wire::NodeFindings {
+        last_backup_at: NOW.0,
+        archived_until: NOW.0,
+        ..Default::default()
+    };
+    let status = wire::NodeStatusReply {
+        wall_ms: NOW.0,
+        findings: Some(findings),
+        ..Default::default()
+    };
+    let statuses = Vec::from_iter((1..=3).map(|id| (NodeId(id), Some(status.clone()))));
+    let cluster = Cluster {
+        placement: &placement,
+        statuses: &statuses,
+    };
+    let messages = |now| Vec::from_iter(of_cluster(&cluster, now).into_iter().map(|condition| condition.message));
+    assert!(messages(NOW.plus(Millis::SECOND)).is_empty());
+    assert_eq!(
+        messages(NOW.plus(7_200 * Millis::SECOND)),
+        ["this gateway's clock is 7200 s ahead of that of the nodes"]
+    );
+    assert!(short_list(&cluster, &[1, 9]).is_some() && short_list(&cluster, &[1, 2]).is_none());
 }
 
 #[test]
@@ -156,6 +240,16 @@ fn a_stall_a_repair_in_place_and_a_lost_peer_are_conditions() {
             found.idle_peers.insert("tokyo".to_owned(), "share".to_owned())),
         ["peer_shares_nothing"]
     );
+    assert_eq!(
+        at(1, |found| _ =
+            found.blocked_peers.insert("tokyo".to_owned(), "why; what".to_owned())),
+        ["peer_blocked"]
+    );
+    assert_eq!(
+        at(1, |found| _ = found.differing_peers.insert("tokyo".to_owned(), 2)),
+        ["peer_differs"]
+    );
+    assert!(at(1, |found| _ = found.differing_peers.insert("tokyo".to_owned(), 0)).is_empty());
 }
 
 #[test]

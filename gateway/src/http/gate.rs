@@ -50,7 +50,10 @@ impl Endpoint {
         let in_flight = InFlight::enter();
         let mut op = "other".to_owned();
         let mut response = match self.app.public_guard.check(request.uri(), request.headers()) {
-            Err(fault) => rpc_fault(&fault, REFUSED, Value::Null, &request_id),
+            Err(fault) => {
+                Trace::new(self.surface, &request_id, &request).turn_away(&fault);
+                rpc_fault(&fault, REFUSED, Value::Null, &request_id)
+            }
             Ok(origin) => {
                 let mut response = if request.method() == Method::OPTIONS {
                     let mut response = Response::new(Body::empty());
@@ -59,7 +62,7 @@ impl Endpoint {
                     origin.mark_preflight(response.headers_mut(), "POST");
                     response
                 } else {
-                    let trace = Trace::new(self.surface, &request_id, request.headers());
+                    let trace = Trace::new(self.surface, &request_id, &request);
                     let admitted = Box::pin(self.admitted(request, &request_id, &mut op));
                     let mut response = trace::within(Some(trace), admitted).await;
                     origin.mark(response.headers_mut());
@@ -340,8 +343,8 @@ pub(crate) fn no_such_path(app: &App, request: &Request<Body>) -> Response<Body>
     match app.public_guard.check(request.uri(), request.headers()) {
         Err(fault) => rest_fault(&fault, &request_id),
         Ok(_) if is_admin_path(request.uri().path()) => {
-            let what = "this is the public listener; admin commands need the URL of the admin listener (gateway.admin_listen), \
-                 or for a tenant's people, repositories and erasures, gateway.tenant_admin";
+            let what = "this is the public listener; an operator runs this command with the operator's key and the URL of the admin \
+                 listener (gateway.admin_listen); a tenant's people, projects and erasures are managed here if gateway.tenant_admin is on";
             rest_fault(&Fault::new("not_found", what), &request_id)
         }
         Ok(_) => super::answer::not_found(&request_id),

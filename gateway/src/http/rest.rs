@@ -86,7 +86,10 @@ impl Resource {
             &app.public_guard
         };
         let mut response = match guard.check(request.uri(), request.headers()) {
-            Err(fault) => rest_fault(&fault, &request_id),
+            Err(fault) => {
+                Trace::new("rest", &request_id, &request).turn_away(&fault);
+                rest_fault(&fault, &request_id)
+            }
             Ok(origin) if request.method() == Method::OPTIONS && !self.is_admin => {
                 let mut response = Response::new(Body::empty());
                 *response.status_mut() = StatusCode::NO_CONTENT;
@@ -94,7 +97,7 @@ impl Resource {
                 response
             }
             Ok(origin) => {
-                let trace = (!self.is_admin).then(|| Trace::new("rest", &request_id, request.headers()));
+                let trace = (!self.is_admin).then(|| Trace::new("rest", &request_id, &request));
                 let call = Box::pin(self.call(app, request, &request_id, &methods));
                 let result = trace::within(trace, async { call.await.inspect_err(trace::refused) }).await;
                 let mut response = result.unwrap_or_else(|fault| self.refuse(&fault, &request_id));

@@ -124,7 +124,6 @@ impl Mcp {
                     return Err(Fault::validation("waggle/consistency", what));
                 }
             };
-            trace::parent(meta("traceparent"));
             Ok(Request {
                 base_url: base_url(&self.app, asked.parts),
                 bounded,
@@ -263,6 +262,17 @@ impl ServerHandler for Mcp {
         let asked = asked(&context)?;
         // The library runs a call in a task of its own.
         let trace = asked.parts.extensions.get::<Option<Trace>>().cloned().flatten();
+        let meta = |key: &str| context.meta.get(key).and_then(|value| value.as_str());
+        // A name that is not known is the caller's text.
+        let tool = ["search", "fetch"]
+            .into_iter()
+            .find(|name| self.is_research && request.name == *name);
+        if let Some((trace, tool)) = trace
+            .as_ref()
+            .zip(tool.or(registry::find(&request.name).map(|entry| entry.name)))
+        {
+            trace.tool_call(tool, meta("traceparent"), meta("tracestate"));
+        }
         if self.is_research {
             // It only marks titles, and the search itself reports a failure.
             let sharing = self.app.sharing.of(&self.app, &asked.caller.tenant).await;

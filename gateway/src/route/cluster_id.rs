@@ -16,6 +16,11 @@ use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use super::{Cluster, REPLICA_TIMEOUT, timed};
 
 impl Cluster {
+    /// Those of `gateway.nodes` that have not left.
+    pub(crate) fn listed_nodes(&self) -> Vec<u64> {
+        self.nodes.seeds()
+    }
+
     /// Runs discovery unless a placement is cached. If no node responds, the cache stays empty.
     pub(super) async fn find_cluster(&self, deadline: Instant) {
         if self.placement.load().is_some() {
@@ -42,7 +47,7 @@ impl Cluster {
         let placement = self
             .known_placement()
             .filter(|_| !self.is_confirmed.load(Ordering::Relaxed));
-        placement.is_some_and(|placement| may_be_stray(&placement, &self.nodes.seeds()))
+        placement.is_some_and(|placement| may_be_stray(&placement, &self.listed_nodes()))
     }
 
     /// Sends all nodes the new address of each node whose address differs from the placement. If a majority changes address at

@@ -80,7 +80,7 @@ impl Nodes {
     }
 
     /// Opens ways to nodes that are new or have moved; closes those to nodes that are gone. What the configuration names
-    /// stays as it is: it may be the better address from here.
+    /// keeps its channel, which then tries both addresses.
     pub(super) fn learn(&self, infos: &[wire::NodeInfo]) {
         let mut ways = self.ways.write();
         for info in infos {
@@ -89,6 +89,7 @@ impl Nodes {
                 ways.remove(&node);
                 continue;
             }
+            self.connect.note_advertised(node, &info.address);
             let known = ways.get(&node);
             let fits = known.is_some_and(|way| way.address.as_ref().is_none_or(|address| *address == info.address));
             if fits || info.address.is_empty() {

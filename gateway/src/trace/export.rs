@@ -8,7 +8,7 @@ use opentelemetry::trace::{
     Span as _, SpanBuilder, SpanKind, Status, TraceContextExt as _, TraceId, TracerProvider as _,
 };
 use opentelemetry::{Context, KeyValue};
-use opentelemetry_otlp::{ExporterBuildError, SpanExporter};
+use opentelemetry_otlp::{SpanExporter, WithHttpConfig as _};
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::trace::{SdkTracer, SdkTracerProvider};
 use waggle_proto::wire::call_timings::Phase as NodePhase;
@@ -17,6 +17,9 @@ use super::{Answer, Outcome, Phase, Record};
 
 /// How long a stopping gateway waits for a collector, for each service.
 const FLUSH_TIME_MAX: Duration = Duration::from_secs(1);
+
+/// The default of OpenTelemetry.
+const EXPORT_TIME_MAX: Duration = Duration::from_secs(10);
 
 static SERVICES: OnceLock<Services> = OnceLock::new();
 
@@ -32,14 +35,46 @@ struct Service {
 
 impl Service {
     /// Its spans leave from a thread of their own, through a bounded queue.
-    fn new(name: String) -> Result<Self, ExporterBuildError> {
+    fn new(name: String) -> Result<Self, String> {
+        let mut exporter = SpanExporter::builder().with_http();
+        if let Some(file) = exporter_setting("CERTIFICATE") {
+            exporter = exporter.with_http_client(client_trusting(&file)?);
+        }
         let provider = SdkTracerProvider::builder()
             .with_resource(Resource::builder().with_service_name(name).build())
-            .with_batch_exporter(SpanExporter::builder().with_http().build()?)
+            .with_batch_exporter(exporter.build().map_err(|error| error.to_string())?)
             .build();
         let tracer = provider.tracer("waggle");
         Ok(Self { provider, tracer })
     }
+}
+
+/// The library does not read the variable for the collector's CA.
+fn client_trusting(file: &str) -> Result<reqwest::blocking::Client, String> {
+    let failed = |error: &dyn std::fmt::Display| format!("OTEL_EXPORTER_OTLP_CERTIFICATE: {file}: {error}");
+    let pem = std::fs::read(file).map_err(|error| failed(&error))?;
+    let roots = reqwest::Certificate::from_pem_bundle(&pem).map_err(|error| failed(&error))?;
+    let timeout = exporter_setting("TIMEOUT").and_then(|millis| millis.parse().ok());
+    let builder = reqwest::blocking::Client::builder().tls_certs_only(roots);
+    let builder = builder.timeout(timeout.map_or(EXPORT_TIME_MAX, Duration::from_millis));
+    // A blocking client cannot be built on a thread of the runtime.
+    let built = std::thread::spawn(move || builder.build()).join();
+    built
+        .map_err(|_| failed(&"its client could not be built"))?
+        .map_err(|error| failed(&error))
+}
+
+fn service_name() -> Option<String> {
+    variable("OTEL_SERVICE_NAME").or_else(|| {
+        let attributes = variable("OTEL_RESOURCE_ATTRIBUTES")?;
+        let mut pairs = attributes.split(',').filter_map(|pair| pair.split_once('='));
+        let (_, name) = pairs.rfind(|(key, _)| key.trim() == "service.name")?;
+        Some(
+            percent_encoding::percent_decode_str(name.trim())
+                .decode_utf8_lossy()
+                .into_owned(),
+        )
+    })
 }
 
 fn variable(name: &str) -> Option<String> {
@@ -65,10 +100,9 @@ pub(crate) fn start() -> Result<(), String> {
         return Err("OTEL_EXPORTER_OTLP_PROTOCOL must be http/protobuf, which collectors take at port 4318".to_owned());
     }
     waggle_config::certificates::install_provider();
-    let name = variable("OTEL_SERVICE_NAME").unwrap_or_else(|| "waggle-gateway".to_owned());
-    let node =
-        Service::new(format!("{}-node", name.trim_end_matches("-gateway"))).map_err(|error| error.to_string())?;
-    let gateway = Service::new(name).map_err(|error| error.to_string())?;
+    let name = service_name().unwrap_or_else(|| "waggle-gateway".to_owned());
+    let node = Service::new(format!("{}-node", name.trim_end_matches("-gateway")))?;
+    let gateway = Service::new(name)?;
     let _ = SERVICES.set(Services { gateway, node });
     tracing::info!("exporting traces by OTLP");
     Ok(())
@@ -135,7 +169,17 @@ pub(super) fn send(record: &Record) -> Option<TraceId> {
             .map(|tenant| KeyValue::new("waggle.tenant", tenant)),
     );
     attributes.extend(record.key_id.clone().map(|id| KeyValue::new("waggle.key_id", id)));
-    let mut root = SpanBuilder::from_name(record.operation.unwrap_or(record.surface))
+    let mut name = record.operation.unwrap_or(record.surface).to_owned();
+    if let Some(tool) = record.tool {
+        name = format!("tools/call {tool}");
+        attributes.push(KeyValue::new("mcp.method.name", "tools/call"));
+        attributes.push(KeyValue::new("gen_ai.operation.name", "execute_tool"));
+        attributes.push(KeyValue::new("gen_ai.tool.name", tool));
+    }
+    if record.outcome != Outcome::Served {
+        attributes.push(KeyValue::new("error.type", record.code));
+    }
+    let mut root = SpanBuilder::from_name(name)
         .with_kind(SpanKind::Server)
         .with_start_time(timeline.at(record.started))
         .with_attributes(attributes)

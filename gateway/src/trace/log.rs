@@ -63,6 +63,8 @@ pub(super) fn write(record: &Record, trace_id: Option<TraceId>) {
     let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     let [auth_ms, queue_ms, node_ms, backoff_ms] = record.spent.map(millis);
     let [_, wait_ms, embed_ms, index_ms, commit_ms, quorum_ms] = record.spent_in_nodes.map(millis);
+    // A key alone does not say which machine still uses it. Other lines need no address, which is personal data.
+    let is_refused = record.outcome == Outcome::Refused;
     // The level of an event must be a constant.
     macro_rules! line {
         ($level:ident, $message:literal) => {
@@ -75,6 +77,8 @@ pub(super) fn write(record: &Record, trace_id: Option<TraceId>) {
                 operation = record.operation,
                 tenant = record.tenant,
                 key_id = record.key_id,
+                address = record.address.filter(|_| is_refused).map(tracing::field::display),
+                forwarded_for = record.forwarded_for.filter(|_| is_refused).map(tracing::field::display),
                 shard = record.route.map(|(shard, _)| shard),
                 node = record.route.map(|(_, node)| node.0),
                 attempts = record.attempts,

@@ -2,6 +2,7 @@
 //! backoff and cancellation, restarts a job after a panic, and reports how each one is doing.
 
 mod expiry;
+mod gauges;
 mod key_expiry;
 mod late_vectors;
 mod preload;
@@ -29,6 +30,7 @@ use waggle_shard::ShardHandle;
 
 use crate::engine::Engine;
 pub(crate) use expiry::{Files, RequestIds};
+pub(crate) use gauges::Gauges;
 pub(crate) use key_expiry::KeyExpiry;
 pub(crate) use late_vectors::LateVectors;
 pub(crate) use preload::{Preload, in_use, is_worth_loading, written_since};
@@ -103,20 +105,5 @@ impl runner::Host for NodeHost {
     fn trusted_time(&mut self) -> Option<Millis> {
         let now = self.time.now(self.engine.clock.wall(), self.engine.clock.monotonic());
         (self.engine.clock_ahead_ms.load(Ordering::Relaxed) == 0).then_some(now)
-    }
-}
-
-/// Sets the gauges of storage, indexes and the encoder.
-pub(crate) struct Gauges(pub(crate) Arc<Engine>);
-
-impl Job for Gauges {
-    const NAME: &str = "gauges";
-    const INTERVAL: Duration = Duration::from_secs(5);
-
-    async fn run(&mut self, round: &mut Round) {
-        // Not in line with reads: a busy node is one that somebody looks at.
-        let engine = Arc::clone(&self.0);
-        let set = tokio::task::spawn_blocking(move || crate::status::set_gauges(&engine)).await;
-        round.check(set.map_err(|failed| crate::error::CallError::of_task("set gauges", &failed)));
     }
 }

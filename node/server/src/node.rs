@@ -227,8 +227,8 @@ impl Node {
         jobs.start(jobs::QdrantSync(engine()));
         jobs.start(jobs::RequestIds(engine()));
         jobs.start(jobs::Verification::new(engine()));
-        jobs.start(jobs::Gauges(engine()));
-        jobs.start(jobs::KeyExpiry(engine()));
+        jobs.start(jobs::Gauges::new(engine(), Arc::clone(&jobs.board)));
+        jobs.start(jobs::KeyExpiry::new(engine()));
         jobs.start(jobs::trash::Trash(engine()));
         jobs.start(Sweeps::new(engine()));
         jobs.start(Scrubber::new(engine(), incoming(), scrubs(), jobs.stopping()));

@@ -402,6 +402,7 @@ pub(crate) fn set_gauges(engine: &Engine) {
     metrics::gauge!("waggle_embedding_queue_length").set(gauge(u64::try_from(status.encoder_queue).unwrap_or(0)));
     metrics::gauge!("waggle_storage_bytes", "kind" => "index")
         .set(gauge(u64::try_from(status.index_bytes).unwrap_or(0)));
+    metrics::gauge!("waggle_index_budget_bytes").set(engine.options.index_bytes_max as f64);
     metrics::gauge!("waggle_index_tenants").set(gauge(u64::try_from(status.index_tenants).unwrap_or(0)));
     metrics::gauge!("waggle_format_version_active").set(f64::from(status.format.0));
     metrics::gauge!("waggle_format_version_supported_max").set(f64::from(status.formats.highest.0));

@@ -100,6 +100,15 @@ const GAUGES: &[(&str, &str)] = &[
     ),
     ("waggle_raft_is_leader", "1 if this replica is the leader."),
     ("waggle_raft_term", "Raft term of this replica."),
+    (
+        "waggle_index_budget_bytes",
+        "The limit of the recall indexes in RAM, recall.index_bytes_max.",
+    ),
+    ("waggle_memories", "Memories in the shards that this node leads."),
+    (
+        "waggle_tenants",
+        "Tenants with data in the shards that this node leads.",
+    ),
     ("waggle_replication_factor", "Replicas that each shard should have."),
     (
         "waggle_shard_replicas_healthy",

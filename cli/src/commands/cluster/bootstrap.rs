@@ -35,12 +35,15 @@ const CLUSTER_SECRET: &str = "waggle bootstrap 1 cluster secret";
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// The configuration file of the node or gateway. The certificates and secrets that it names are overwritten.
+    /// The configuration file of the node or gateway. The certificates and secrets that it names are written.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
     /// A file with at least 32 random characters, the same for the whole cluster. It grants full access.
     #[arg(long, value_name = "FILE")]
     seed_file: PathBuf,
+    /// Replace a CA or pepper that this seed did not make. That ends every certificate or key of its cluster.
+    #[arg(long)]
+    force: bool,
     /// For a node: all nodes as ID@HOST:PORT, separated by commas. A node finds its ID by node.advertise.
     #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = node_address)]
     nodes: Vec<NodeAddress>,
@@ -97,6 +100,27 @@ impl Seed {
         blake3::derive_key(purpose, self.0.as_bytes())
     }
 
+    /// In a cluster that was installed by hand, another CA would shut this process out, and another pepper would end every key.
+    fn refuse_foreign(&self, ca: &Path, pepper: &Path) -> Result<()> {
+        let has_content = |path: &Path| std::fs::metadata(path).is_ok_and(|file| file.len() > 0);
+        let foreign = if has_content(ca) && !certificates::is_from_seed(ca, &self.derive(CA_KEY))? {
+            ca
+        } else if has_content(pepper)
+            && std::fs::read(pepper)?.trim_ascii() != prepare::hex(&self.derive(PEPPER)).as_bytes()
+        {
+            pepper
+        } else {
+            return Ok(());
+        };
+        Err(misconfigured(
+            format!(
+                "{} was not made from this seed, and replacing it would end every key or certificate that rests on it",
+                foreign.display()
+            ),
+            "renew such a cluster's certificates with `waggle cert renew`; to start a new cluster here, pass --force",
+        ))
+    }
+
     fn write_secrets(&self, pepper: &Path, cluster_secret: &Path) -> Result<()> {
         for (purpose, path) in [(PEPPER, pepper), (CLUSTER_SECRET, cluster_secret)] {
             let text = format!("{}\n", prepare::hex(&self.derive(purpose)));
@@ -112,7 +136,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     let clock: Arc<dyn Clock> = Arc::new(System::new());
     let prepare = || {
         if raw.role() == Some(keys::Role::Gateway) {
-            gateway(&checked::gateway(&raw)?, &Seed::read(&args.seed_file)?, &*clock)
+            gateway(args, &checked::gateway(&raw)?, &Seed::read(&args.seed_file)?, &*clock)
         } else {
             node(
                 args,
@@ -140,7 +164,10 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     })
 }
 
-fn gateway(config: &GatewayConfig, seed: &Seed, clock: &dyn Clock) -> Result<()> {
+fn gateway(args: &Args, config: &GatewayConfig, seed: &Seed, clock: &dyn Clock) -> Result<()> {
+    if !args.force {
+        seed.refuse_foreign(&config.tls().ca, config.pepper_file())?;
+    }
     // Nodes authorise gateways by role, so all can have one ID.
     let subject = Subject {
         role: Role::Gateway,
@@ -159,8 +186,11 @@ fn node(args: &Args, config: &NodeConfig, seed: &Seed, clock: Arc<dyn Clock>) ->
         return Err(misconfigured(what, "set it to a path that this command can write"));
     };
     let subject = Subject { role: Role::Node, id };
-    certificates::create_from_seed(config.tls(), &seed.derive(CA_KEY), subject, clock.wall())?;
     let dir = DataDir::new(config.data_dir());
+    if !args.force {
+        seed.refuse_foreign(&config.tls().ca, &dir.pepper())?;
+    }
+    certificates::create_from_seed(config.tls(), &seed.derive(CA_KEY), subject, clock.wall())?;
     if dir.started().exists() || args.renew_every.is_some() {
         print_error(&format!("node {id} is already in a cluster; renewed its certificate"));
         if args.restore_from.is_some() {
@@ -238,6 +268,30 @@ fn misconfigured(what: String, next: &str) -> anyhow::Error {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_ca_or_pepper_of_another_origin_is_kept() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = |name: &str| folder.path().join(name);
+        let files = checked::TlsFiles {
+            ca: path("ca.pem"),
+            certificate: path("own.pem"),
+            key: path("own.key"),
+        };
+        let (own, other) = (Seed("a".repeat(32)), Seed("b".repeat(32)));
+        let refuses = |seed: &Seed| seed.refuse_foreign(&files.ca, &path("pepper")).is_err();
+        assert!(!refuses(&own));
+        let subject = Subject {
+            role: Role::Node,
+            id: 1,
+        };
+        certificates::create_from_seed(&files, &own.derive(CA_KEY), subject, System::new().wall()).unwrap();
+        assert!(!refuses(&own) && refuses(&other));
+        own.write_secrets(&path("pepper"), &path("secret")).unwrap();
+        assert!(!refuses(&own));
+        other.write_secrets(&path("pepper"), &path("secret")).unwrap();
+        assert!(refuses(&own));
+    }
 
     #[test]
     fn a_node_finds_its_id_by_its_address() {

@@ -11,6 +11,7 @@ use waggle_config::{GatewayConfig, NodeConfig, checked};
 use waggle_domain::cluster::meta::NodeId;
 
 use super::Args;
+use crate::roles::preflight::{self, Process, Started};
 
 pub(super) fn file(dir: &DataDir) -> PathBuf {
     dir.config("standalone")
@@ -78,7 +79,7 @@ pub(super) fn load(
     dir: &DataDir,
     node: NodeId,
     acme_file: Option<PathBuf>,
-) -> Result<(NodeConfig, GatewayConfig)> {
+) -> Result<(NodeConfig, GatewayConfig, Started)> {
     let path = file(dir);
     if !path.exists() {
         identity::write(&path, template(node, &args.url).as_bytes(), Access::Everyone)?;
@@ -90,6 +91,11 @@ pub(super) fn load(
         .downloads
         .clone()
         .or_else(|| installed_downloads().filter(|_| !has_downloads));
+    let mut flags = Vec::new();
+    let mut overlay = |raw: &mut Raw, key: &'static str, flag: &'static str, value: &str| {
+        raw.overlay_flag(key, flag, value);
+        flags.push((key, flag, value.to_owned()));
+    };
     for (key, flag, value) in [
         ("https.certificate_file", "--acme", text(&acme_file)),
         ("https.key_file", "--acme", text(&acme_file)),
@@ -117,18 +123,19 @@ pub(super) fn load(
         ),
     ] {
         if let Some(value) = value {
-            raw.overlay_flag(key, flag, &value);
+            overlay(&mut raw, key, flag, &value);
         }
     }
     if let Some(address) = default_listen(&raw, &args.url)? {
-        raw.overlay_flag("gateway.listen", "--url", &address);
+        overlay(&mut raw, "gateway.listen", "--url", &address);
     }
     // It is bound only once an operator invites a peer. The node's own port is TCP, and a single server never opens it.
     let for_sites = checked::node(&raw)?.federation_listen();
     let is_chosen = raw.given().any(|(key, _)| key == "node.federation_listen");
     if let Some(host) = public_host(&args.url).filter(|_| !is_chosen && for_sites.ip().is_loopback()) {
         let any = if host.starts_with('[') { "[::]" } else { "0.0.0.0" };
-        raw.overlay_flag(
+        overlay(
+            &mut raw,
             "node.federation_listen",
             "--url",
             &format!("{any}:{}", for_sites.port()),
@@ -142,7 +149,8 @@ pub(super) fn load(
                 .into(),
         );
     }
-    Ok((node, gateway))
+    let started = preflight::start(&path, &raw, Process::Standalone)?;
+    Ok((node, gateway, started.with_flags(flags)))
 }
 
 /// The URL's port, if this process is what clients reach there. Behind a proxy, the key's own default applies.

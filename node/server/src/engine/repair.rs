@@ -42,6 +42,10 @@ pub(crate) struct Repair {
     pub(crate) lost_peers: Mutex<BTreeMap<String, String>>,
     /// Likewise, what is missing for each peer with which nothing is shared.
     pub(crate) idle_peers: Mutex<BTreeMap<String, String>>,
+    /// Likewise, why changes do not arrive.
+    pub(crate) blocked_peers: Mutex<BTreeMap<String, String>>,
+    /// Likewise, how many records of each peer the last verification found missing or different.
+    pub(crate) differing_peers: Mutex<BTreeMap<String, u64>>,
 }
 
 impl Repair {
@@ -80,6 +84,8 @@ impl Engine {
             repairs_in_place: self.repair.is_in_place.lock().filter(|_| leads_meta),
             repair_obstacle: offer.clone().err().unwrap_or_default(),
             discardable_replicas: offer.unwrap_or_default(),
+            blocked_peers: self.repair.blocked_peers.lock().clone(),
+            differing_peers: self.repair.differing_peers.lock().clone(),
             idle_peers: self.repair.idle_peers.lock().clone(),
             lost_peers: self.repair.lost_peers.lock().clone().into_iter().collect(),
             damage: damage.map(|(shard, cause)| (shard.0, cause)).collect(),

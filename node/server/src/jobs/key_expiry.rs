@@ -16,14 +16,37 @@ use crate::error::CallError;
 const NOTICE: i64 = 14 * Millis::DAY;
 const PAGE: usize = 1_000;
 
-pub(crate) struct KeyExpiry(pub(crate) Arc<Engine>);
+/// The keys are read once a minute, and the gauge is set as often as the others.
+const COUNT_EVERY: u64 = 12;
+
+pub(crate) struct KeyExpiry {
+    engine: Arc<Engine>,
+    rounds: u64,
+    expiring: usize,
+}
+
+impl KeyExpiry {
+    pub(crate) const fn new(engine: Arc<Engine>) -> Self {
+        Self {
+            engine,
+            rounds: 0,
+            expiring: 0,
+        }
+    }
+}
 
 impl Job for KeyExpiry {
     const NAME: &str = "key_expiry";
-    const INTERVAL: Duration = Duration::from_secs(60);
+    const INTERVAL: Duration = Duration::from_secs(5);
 
     async fn run(&mut self, round: &mut Round) {
-        let counted = self.0.blocking(|engine| {
+        let gauge = metrics::gauge!("waggle_api_keys_expiring");
+        gauge.set(self.expiring as f64);
+        if !self.rounds.is_multiple_of(COUNT_EVERY) {
+            self.rounds += 1;
+            return;
+        }
+        let counted = self.engine.blocking(|engine| {
             if !engine.shards.get(ShardId::META).is_some_and(|meta| meta.leads()) {
                 return Ok(0);
             }
@@ -33,7 +56,9 @@ impl Job for KeyExpiry {
             read.map_err(|fault| CallError::unreadable("read the API keys", &fault))
         });
         if let Some(count) = round.check(counted.await) {
-            metrics::gauge!("waggle_api_keys_expiring").set(count as f64);
+            self.rounds += 1;
+            self.expiring = count;
+            gauge.set(count as f64);
         }
     }
 }

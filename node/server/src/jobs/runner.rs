@@ -128,6 +128,15 @@ impl Board {
         shown.collect()
     }
 
+    /// A job may take or pause for longer than a gauge lasts, so it does not set its own.
+    pub(super) fn set_gauges(&self) {
+        for (name, (status, succeeded_at)) in &*self.0.lock() {
+            let succeeded_at = succeeded_at.unwrap_or_default().0 as f64 / 1_000.0;
+            metrics::gauge!("waggle_job_last_success_timestamp_seconds", "name" => *name).set(succeeded_at);
+            metrics::gauge!("waggle_job_consecutive_failures", "name" => *name).set(status.consecutive_failures as f64);
+        }
+    }
+
     fn succeeded(&self, name: &'static str, at: Millis) {
         let mut jobs = self.0.lock();
         let (status, succeeded_at) = jobs.entry(name).or_default();
@@ -147,8 +156,6 @@ impl Board {
 
 /// Never returns.
 pub(super) async fn supervise<J: Job>(mut job: J, mut host: impl Host, board: Arc<Board>) {
-    let last_success = metrics::gauge!("waggle_job_last_success_timestamp_seconds", "name" => J::NAME);
-    let in_a_row = metrics::gauge!("waggle_job_consecutive_failures", "name" => J::NAME);
     let failures = metrics::counter!("waggle_job_failures_total", "name" => J::NAME);
     board.0.lock().entry(J::NAME).or_default();
     let mut pause = if J::WAITS_AT_START { J::INTERVAL } else { Duration::ZERO };
@@ -174,8 +181,6 @@ pub(super) async fn supervise<J: Job>(mut job: J, mut host: impl Host, board: Ar
                 if round.failure.is_none() && !round.is_incomplete {
                     let now = host.wall();
                     board.succeeded(J::NAME, now);
-                    last_success.set(now.0 as f64 / 1_000.0);
-                    in_a_row.set(0.0);
                 }
                 round.failure
             }
@@ -189,7 +194,6 @@ pub(super) async fn supervise<J: Job>(mut job: J, mut host: impl Host, board: Ar
             tracing::warn!(job = J::NAME, cause, "a background job failed and will be retried");
             let count = board.failed(J::NAME, cause);
             failures.increment(1);
-            in_a_row.set(count as f64);
             let doublings = u32::try_from(count - 1).unwrap_or(u32::MAX);
             let backoff = BACKOFF_MIN.saturating_mul(2_u32.saturating_pow(doublings));
             sleep(backoff.min(J::BACKOFF_MAX)).await;

@@ -117,6 +117,10 @@ impl Client {
                 .await
                 .map_err(describe)?;
         }
+        self.index(name).await
+    }
+
+    async fn index(&self, name: &str) -> Result<(), String> {
         for field in [TENANT, MARKER] {
             let request = CreateFieldIndexCollectionBuilder::new(name, field, FieldType::Keyword)
                 .field_index_params(KeywordIndexParamsBuilder::default().is_tenant(field == TENANT))
@@ -137,7 +141,7 @@ impl Client {
             if !collection.name.starts_with(&self.prefix) {
                 continue;
             }
-            let visit = |point: RetrievedPoint| {
+            let mut visit = |point: RetrievedPoint| {
                 if let Some(tenant) = text(&point.payload, MARKER).and_then(|name| name.parse::<TenantId>().ok()) {
                     markers.push(Marker {
                         collection: collection.name.clone(),
@@ -146,7 +150,11 @@ impl Client {
                     });
                 }
             };
-            self.scroll(&collection.name, &filter, visit).await?;
+            if let Err(error) = self.scroll(&collection.name, &filter, &mut visit).await {
+                // Strict mode refuses this search in a collection whose set-up was interrupted. The next round repeats it.
+                self.index(&collection.name).await?;
+                return Err(error);
+            }
         }
         Ok(markers)
     }
