@@ -34,6 +34,10 @@ fn invocations(text: &str, is_page: bool) -> Vec<String> {
 
 /// What does not exist. Placeholders, values and whatever follows a pipe or a comment are skipped.
 fn fault(program: &Command, invocation: &str) -> Option<String> {
+    // It is handled before clap sees it.
+    if invocation.starts_with("help --all") {
+        return None;
+    }
     let mut command = program;
     let words = invocation
         .split_whitespace()

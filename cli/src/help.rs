@@ -1,9 +1,13 @@
 //! The top-level help, with the commands grouped by task. clap can only list them under one heading.
 
+use std::ffi::OsString;
 use std::fmt::Write as _;
 
 use clap::Command;
 
+/// With these, the help fits a screen of 24 lines.
+const EVERYDAY: &str =
+    "standalone dev login connect doctor memory import source export trash project person erase status backup";
 const GROUPS: [(&str, &str); 7] = [
     (
         "Get started",
@@ -30,26 +34,40 @@ const GROUPS: [(&str, &str); 7] = [
 const ALIASES: &str = "serve setup init";
 const NAME_WIDTH: usize = 12;
 
-pub(crate) fn grouped(program: Command) -> Command {
-    let mut commands = String::new();
-    for (title, names) in GROUPS {
-        let _ = writeln!(commands, "{title}:");
-        for command in names.split(' ').filter_map(|name| program.find_subcommand(name)) {
-            let (name, about) = (command.get_name(), command.get_about().unwrap_or_default().to_string());
-            let summary = about.split(". ").next().unwrap_or_default();
-            let gap = if name.len() > NAME_WIDTH { "\n  " } else { "" };
-            let width = if gap.is_empty() {
-                NAME_WIDTH - name.len()
-            } else {
-                NAME_WIDTH
-            };
-            let _ = writeln!(commands, "  {name}{gap}{:width$} {summary}", "");
+/// Sets the help that these arguments would print. clap's own `help` takes no flag, so `help --all` is replaced.
+pub(crate) fn choose(program: Command, arguments: &mut Vec<OsString>) -> Command {
+    let words = Vec::from_iter(arguments.iter().skip(1).map(|word| word.to_str().unwrap_or_default()));
+    let wants_all = matches!(words[..], ["help" | "--help" | "-h", "--all"]);
+    let template = if wants_all {
+        arguments.splice(1.., ["--help".into()]);
+        let groups = GROUPS.map(|(title, names)| format!("{title}:\n{}\n", list(&program, names)));
+        format!(
+            "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{}Options:\n{{options}}\n",
+            groups.concat()
+        )
+    } else {
+        format!(
+            "{}.\n\n{{usage-heading}} {{usage}}\n\n{}\n`waggle COMMAND --help` explains one, and `waggle help --all` lists them all.\n",
+            program.get_about().unwrap_or_default(),
+            list(&program, EVERYDAY)
+        )
+    };
+    program.help_template(template)
+}
+
+fn list(program: &Command, names: &str) -> String {
+    let mut lines = String::new();
+    for command in names.split(' ').filter_map(|name| program.find_subcommand(name)) {
+        let name = command.get_name();
+        let about = command.get_about().unwrap_or_default().to_string();
+        let summary = about.split(". ").next().unwrap_or_default();
+        if name.len() > NAME_WIDTH {
+            let _ = writeln!(lines, "  {name}\n  {:NAME_WIDTH$} {summary}", "");
+        } else {
+            let _ = writeln!(lines, "  {name:NAME_WIDTH$} {summary}");
         }
-        commands.push('\n');
     }
-    program.help_template(format!(
-        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{commands}Options:\n{{options}}\n"
-    ))
+    lines
 }
 
 #[test]

@@ -155,7 +155,8 @@ fn main() -> ExitCode {
     // First of all: TLS without a provider would panic later.
     waggle_config::certificates::install_provider();
     waggle_config::release::set_commit(env!("WAGGLE_BUILD_COMMIT"));
-    let matches = help::grouped(Cli::command()).try_get_matches_from(client::serve::arguments());
+    let mut arguments = client::serve::arguments();
+    let matches = help::choose(Cli::command(), &mut arguments).try_get_matches_from(arguments);
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
         Err(error) => return waggle_client::command::wrong_arguments(&error),

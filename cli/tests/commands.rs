@@ -11,7 +11,16 @@ fn home() -> tempfile::TempDir {
 #[test]
 fn help_names_every_noun_and_no_old_name() {
     let home = home();
-    let output = run(home.path(), &["--help"]);
+    let short = stdout(&run(home.path(), &["--help"]));
+    assert!(
+        short.lines().count() <= 24 && short.lines().all(|line| line.len() <= 80),
+        "{short}"
+    );
+    assert!(
+        short.contains("waggle help --all") && short.contains("  project "),
+        "{short}"
+    );
+    let output = run(home.path(), &["help", "--all"]);
     assert_eq!(output.status.code(), Some(0));
     let text = stdout(&output);
     for noun in [

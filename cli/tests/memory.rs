@@ -36,3 +36,59 @@ fn a_memory_is_listed_edited_retired_and_deleted() {
     assert_eq!(memory(&["delete", id])["deleted"], true);
     assert_eq!(count(&["--all"]), Some(2));
 }
+
+#[test]
+fn a_terminal_gets_sentences_and_a_pipe_the_record() {
+    let home = tempfile::tempdir().expect("temporary directory");
+    let _server = start_dev(home.path());
+    let at_terminal = |arguments: &[&str]| {
+        let mut python = waggle_launcher::isolated("python3".as_ref(), home.path());
+        python.args([
+            "-c",
+            "import pty, sys; pty.spawn(sys.argv[1:])",
+            env!("CARGO_BIN_EXE_waggle"),
+        ]);
+        python.env("PATH", std::env::var_os("PATH").unwrap_or_default());
+        let output = python
+            .args(arguments)
+            .current_dir(home.path())
+            .output()
+            .expect("start Python");
+        stdout(&output).replace('\r', "")
+    };
+    let add = [
+        "memory",
+        "add",
+        "Discounts need approval",
+        "--project",
+        "sales",
+        "--kind",
+        "rule",
+    ];
+    let stored = at_terminal(&add);
+    let id = stored
+        .strip_prefix("Stored #")
+        .and_then(|rest| rest.strip_suffix(" in sales. Everybody can read it.\n"));
+    let id = id.unwrap_or_else(|| panic!("{stored}"));
+    assert!(stdout(&run(home.path(), &add)).contains("tenant_id"));
+    let found = at_terminal(&["memory", "search", "discounts"]);
+    assert!(found.contains(&format!("{id}  rule  sales    you")), "{found}");
+    assert!(at_terminal(&["memory", "edit", id, "Discounts need two approvals"]).contains("Changed #"));
+    let shown = at_terminal(&["memory", "show", id]);
+    assert!(
+        shown.contains("\nDiscounts need two approvals\n") && shown.contains("Discounts need approval"),
+        "{shown}"
+    );
+    assert!(!shown.contains("tenant_id") && at_terminal(&["memory", "show", id, "--verbose"]).contains("tenant_id"));
+    assert_eq!(at_terminal(&["page", "pin", id]), format!("#{id} is pinned.\n"));
+    for words in [
+        &["memory", "delete", id][..],
+        &["trash", "restore", id],
+        &["erase", "--tenant-id", "dev", "--memory", id],
+    ] {
+        let output = run(home.path(), words);
+        assert!(output.status.success(), "{output:?}");
+    }
+    assert!(at_terminal(&["tenant", "create", "--tenant-id", "a"]).starts_with("The tenant a is ready."));
+    assert!(at_terminal(&["tenant", "create", "--tenant-id", "b", "--json"]).starts_with('{'));
+}

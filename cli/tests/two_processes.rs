@@ -42,6 +42,37 @@ fn json(home: &Path, arguments: &[&str]) -> Value {
     serde_json::from_str(&stdout(&output)).unwrap_or_else(|error| panic!("{arguments:?}: {error}: {}", stdout(&output)))
 }
 
+/// A reload and `config check` say what the next start would meet.
+#[cfg(unix)]
+fn assert_mistakes_are_named(gateway: &Server, home: &Path, file: &Path) -> Result<()> {
+    let sound = std::fs::read_to_string(file)?;
+    let with = |line: &str| sound.replace("[gateway]\n", &format!("[gateway]\n{line}\n"));
+    for (text, word, level, exit) in [
+        (
+            with("public_hosts = [\"memory.example\"]"),
+            "gateway.public_hosts",
+            "WARN",
+            0,
+        ),
+        (with("colour = 1"), "colour", "ERROR", 78),
+        (sound.replace("/pepper", "/peper"), "peper", "ERROR", 0),
+        (with("hooks_file = \"absent.toml\""), "absent.toml", "ERROR", 0),
+    ] {
+        std::fs::write(file, text)?;
+        gateway.signal(Signal::HUP)?;
+        assert_eq!(gateway.logged(word)?["level"], level, "{word}");
+        let checked = waggle(home).args(["config", "check"]).arg(file).output()?;
+        assert_eq!(checked.status.code(), Some(exit), "{word}");
+        assert_eq!(
+            stderr(&checked).contains(word),
+            level == "ERROR",
+            "{}",
+            stderr(&checked)
+        );
+    }
+    Ok(std::fs::write(file, sound)?)
+}
+
 #[cfg(unix)]
 #[test]
 fn dev_and_then_two_processes_serve_the_same_data() -> Result<()> {
@@ -143,6 +174,13 @@ fn dev_and_then_two_processes_serve_the_same_data() -> Result<()> {
     }
     let found = stdout(&run(home, &["memory", "search", "when do we deploy", "--url", &url]));
     assert!(found.contains("we deploy on Fridays"), "{found}");
+    assert_mistakes_are_named(&gateway, home, &data.join("config/gateway.toml"))?;
+    let mut revoked = waggle(home);
+    revoked
+        .args(["whoami", "--url", &url])
+        .env("WAGGLE_KEY", made["raw_api_key"].as_str().expect("a key"));
+    assert!(!revoked.output()?.status.success());
+    assert_eq!(gateway.logged("authentication_failed")?["address"], "127.0.0.1");
     std::fs::write(data.join("certificates/node-1.pem"), "nonsense").expect("write");
     node.logged("keeping the old ones")?;
     gateway.stop()?;

@@ -27,7 +27,7 @@ pub enum TeamCommand {
     /// The subcommands of `project` that it had under its earlier name.
     #[command(skip)]
     Repository(repository::Verb),
-    /// Erase a memory, session, author or pattern from every node's files.
+    /// Erase a memory, conversation, person or pattern from every disk.
     Erase(erase::Args),
     /// Review the notes that an application's end users can read.
     #[command(subcommand)]
@@ -81,9 +81,9 @@ pub enum Command {
     Trash(trash::Verb),
     /// Let a language model turn stored conversations into memories.
     Curate(Box<curate::Args>),
-    /// Import a backup, vault, conversation or another product's export.
+    /// Import documents, conversations or an export.
     Import(transfer::Import),
-    /// Export the graph of a scope to a file.
+    /// Export memories and conversations to a file.
     Export(transfer::Export),
     /// Store a complete transcript and extract memories from it.
     #[command(name = "ingest-transcript-handoff")]

@@ -140,6 +140,17 @@ pub(crate) fn saved_admin_sign_in(gateway: &str) -> Option<PathBuf> {
     Some(saved_sign_in(gateway)?.with_extension("admin.json"))
 }
 
+/// The files of both kinds, for every gateway.
+pub(crate) fn saved_sign_ins() -> Vec<PathBuf> {
+    let entries = config_home().and_then(|home| home.join(SIGN_INS).read_dir().ok());
+    entries
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|entry| entry.path())
+        .collect()
+}
+
 /// Whether this is a saved credential that `waggle logout` has removed. Installed hooks still name it.
 pub(crate) fn is_signed_out(key_file: &Path) -> bool {
     config_home().is_some_and(|home| {

@@ -84,8 +84,12 @@ fn run() -> ExitCode {
         let what = format!("`waggle {name}` is a command of the server program, and this is the client");
         return failure::report(&Failure::new(failure::USAGE, what).next(SERVER_SOURCE).into());
     }
+    let wants_all = arguments.iter().skip(1).eq(["help", "--all"]);
+    if wants_all {
+        arguments.pop();
+    }
     let program = UNLISTED.into_iter().fold(Cli::command(), |program, name| {
-        program.mut_subcommand(name, |command| command.hide(true))
+        program.mut_subcommand(name, |command| command.hide(!wants_all))
     });
     match program
         .try_get_matches_from(arguments)

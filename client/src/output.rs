@@ -37,10 +37,25 @@ impl OutputArgs {
     }
 }
 
-/// For commands that answer in JSON in any case, so that scripts need not know which ones do.
+/// For commands that tell a person at a terminal what happened, and give a pipe the record.
+#[doc(hidden)]
+#[derive(clap::Args, Clone, Copy, Debug, Default)]
+pub struct Detail {
+    /// At a terminal, print the record that a pipe gets, instead of a summary.
+    #[arg(long)]
+    verbose: bool,
+}
+
+impl Detail {
+    pub fn is_summary(self) -> bool {
+        !self.verbose && io::stdout().is_terminal()
+    }
+}
+
+/// For commands that give a pipe JSON in any case, so that scripts need not know which ones do.
 #[derive(clap::Args, Clone, Debug)]
 pub struct JsonArgs {
-    /// Output format; this command always prints JSON.
+    /// Output format; a pipe always gets JSON.
     #[arg(long, value_parser = ["json"])]
     output: Option<String>,
     /// Short for --output json.
@@ -52,6 +67,14 @@ impl JsonArgs {
     #[expect(clippy::unused_self, reason = "the flags are accepted and change nothing")]
     pub fn show(&self, data: &Value) -> anyhow::Result<()> {
         print(&format!("{data:#}\n"))
+    }
+
+    #[doc(hidden)]
+    pub fn show_or_tell(&self, detail: Detail, data: &Value, summary: &str) -> anyhow::Result<()> {
+        if detail.is_summary() && !self.json && self.output.is_none() {
+            return print(summary);
+        }
+        self.show(data)
     }
 }
 

@@ -17,11 +17,16 @@ pub(crate) struct Memory {
     pub(crate) origin_site: String,
     /// Empty for the reader's own words.
     pub(crate) written_by: String,
+    pub(crate) written_as: String,
     pub(crate) created: bool,
     pub(crate) deleted: bool,
     pub(crate) conflicts: Vec<Conflict>,
     pub(crate) project: String,
+    /// Of a document's section.
+    pub(crate) source: String,
+    pub(crate) superseded_by: String,
     /// Of a write.
+    pub(crate) audience: String,
     pub(crate) superseded: Vec<String>,
     pub(crate) nearest: Vec<RelatedLine>,
     pub(crate) readers: String,
@@ -71,6 +76,7 @@ pub(crate) struct Turn {
     pub(crate) observed_at: String,
     pub(crate) origin_site: String,
     pub(crate) written_by: String,
+    pub(crate) written_as: String,
     pub(crate) context: bool,
     pub(crate) project: String,
 }
@@ -200,6 +206,7 @@ pub(crate) struct Me {
     pub(crate) repository_aliases: Vec<String>,
     pub(crate) author: String,
     pub(crate) other_authors: Vec<String>,
+    pub(crate) scopes: Vec<String>,
     pub(crate) person: PersonName,
     pub(crate) kind: String,
     pub(crate) personal_project: Option<String>,

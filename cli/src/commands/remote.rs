@@ -14,7 +14,7 @@ use waggle_client::commands::transfer::How;
 use waggle_client::commands::transfer::progress::Progress;
 use waggle_client::commands::transfer::report::lines;
 use waggle_client::failure::{self, Failure};
-use waggle_client::output::OutputArgs;
+use waggle_client::output::{Detail, OutputArgs};
 use waggle_config::limits::UPLOAD_BYTES_MAX;
 use waggle_config::runtime::clock::{Clock as _, System};
 use waggle_formats::abhi::{self, Encryption};
@@ -87,6 +87,8 @@ pub(crate) struct Pull {
     client: ClientArgs,
     #[command(flatten)]
     output: OutputArgs,
+    #[command(flatten)]
+    detail: Detail,
 }
 
 #[derive(clap::Args)]
@@ -194,7 +196,9 @@ pub(crate) fn pull(mut args: Pull) -> Result<()> {
     progress.step("importing", Some(&file));
     let report = client.upload("/api/graph/import", &query, file)?;
     drop(progress);
-    args.output.show(&report, || lines(&report))
+    args.output.show(&report, || {
+        waggle_client::commands::transfer::report::describe(&report, args.detail)
+    })
 }
 
 pub(crate) fn share(args: &Share) -> Result<()> {

@@ -1,5 +1,6 @@
 //! `waggle status`: one screen.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use anyhow::Result;
@@ -71,7 +72,7 @@ struct Shard {
 
 pub(crate) fn run(args: Args) -> Result<()> {
     let client = args.client.admin()?;
-    let mut status = client.get("/status")?;
+    let mut status = client.get("/status").map_err(for_operators)?;
     let summary: Status = decode(&status)?;
     // Without a working meta shard, asking for the peers would only time out.
     let mut conditions = summary.conditions.iter().flatten();
@@ -92,14 +93,23 @@ pub(crate) fn run(args: Args) -> Result<()> {
     }
 }
 
+fn for_operators(error: anyhow::Error) -> anyhow::Error {
+    let refusal = Failure::from_error(&error);
+    if !matches!(refusal.code.as_deref(), Some("not_found" | "authorization_failed")) {
+        return error;
+    }
+    refusal
+        .next("run `waggle doctor`, which checks the server with your own sign-in; `waggle status` is for its operator")
+        .into()
+}
+
 /// The first condition that fails the check. A gateway of an earlier release says only what is degraded.
 fn failing(status: &Status, has_warnings: bool) -> Option<String> {
     let Some(conditions) = &status.conditions else {
         return status.degraded.first().cloned();
     };
-    let found = conditions
-        .iter()
-        .find(|condition| has_warnings || condition.severity == Severity::Critical);
+    let mut causes = conditions.iter().filter(|condition| condition.caused_by.is_empty());
+    let found = causes.find(|condition| has_warnings || condition.severity == Severity::Critical);
     found.map(|condition| format!("{}: {}", condition.name, condition.message))
 }
 
@@ -152,7 +162,7 @@ fn screen(status: &Status) -> String {
         let _ = writeln!(text, "{}  DOES NOT ANSWER", node.node);
     }
     if let Some(conditions) = &status.conditions {
-        for condition in conditions {
+        for condition in conditions.iter().filter(|condition| condition.caused_by.is_empty()) {
             let severity = if condition.severity == Severity::Critical {
                 "critical"
             } else {
@@ -163,6 +173,11 @@ fn screen(status: &Status) -> String {
                 "\n{severity}: {}\n  remedy: {}",
                 condition.message, condition.remedy
             );
+            let consequences = conditions.iter().filter(|other| other.caused_by == condition.name);
+            let names = Vec::from_iter(BTreeSet::from_iter(consequences.map(|other| other.name.as_str())));
+            if !names.is_empty() {
+                let _ = writeln!(text, "  leads to: {}", names.join(", "));
+            }
         }
         return text;
     }

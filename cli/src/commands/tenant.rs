@@ -7,7 +7,7 @@ use serde_json::json;
 use waggle_client::client::ClientArgs;
 use waggle_client::commands::erase;
 use waggle_client::failure::{self, Failure};
-use waggle_client::output::{JsonArgs, OutputArgs, decode, row, table};
+use waggle_client::output::{Detail, JsonArgs, OutputArgs, decode, row, table};
 use waggle_domain::base::id::TenantId;
 use waggle_gateway::api::{PlacedTenant, TenantPage};
 
@@ -65,6 +65,8 @@ pub(crate) struct Create {
     client: ClientArgs,
     #[command(flatten)]
     output: JsonArgs,
+    #[command(flatten)]
+    detail: Detail,
 }
 
 #[derive(clap::Args)]
@@ -81,7 +83,8 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
             let name = args.name.as_deref().unwrap_or(&args.tenant_id);
             let body = json!({"tenant_id": args.tenant_id, "name": name});
             let made = args.client.admin()?.post("/api/admin/tenants", &body)?;
-            args.output.show(&made)
+            let summary = format!("The tenant {} is ready.\n", args.tenant_id);
+            args.output.show_or_tell(args.detail, &made, &summary)
         }
         Verb::List(args) => {
             let answer = args.client.admin()?.get_all("/api/admin/tenants", "tenants")?;

@@ -102,6 +102,16 @@ impl ClientArgs {
         self.connect(Side::Admin)
     }
 
+    /// For the public listener, with the sign-in of `waggle login --admin`.
+    pub(crate) fn as_administrator(&self) -> Result<Client> {
+        let base = self.base(Side::Public, self.context()?.as_ref())?;
+        let Some(file) = context::saved_admin_sign_in(without_mcp(&base)).filter(|file| file.is_file()) else {
+            let failure = Failure::new(failure::PERMISSION, "you are not signed in as an administrator");
+            return Err(failure.next("run `waggle login --admin`").into());
+        };
+        self.at(&base, Some(file)).public()
+    }
+
     /// The public address, for a command whose `--url` is the admin listener's.
     pub fn public_url(&self, given: Option<&str>) -> Result<String> {
         let public = Self {
@@ -258,6 +268,14 @@ impl ClientArgs {
 
 /// A context for the very same gateway comes first.
 fn saved_key(base: &str, context: Option<&Context>) -> Option<PathBuf> {
+    if context.is_some_and(|context| context.is_exactly_at(base)) {
+        return None;
+    }
+    // `waggle login --admin` leaves the context of another gateway in place.
+    let sign_in =
+        context::saved_sign_in(without_mcp(base)).filter(|_| context.is_none_or(|context| !context.is_at(base)));
     context::saved_key(base)
-        .filter(|file| !context.is_some_and(|context| context.is_exactly_at(base)) && file.is_file())
+        .into_iter()
+        .chain(sign_in)
+        .find(|file| file.is_file())
 }

@@ -168,7 +168,7 @@ pub(super) fn read_saved(path: &Path) -> Result<String> {
             return error;
         }
         // A hook shows only the message, so the advice is part of it.
-        let what = "you are signed out; run `waggle connect URL`";
+        let what = "you are signed out; run `waggle connect URL` or `waggle login`";
         Failure::new(Failure::from_error(&error).exit, what).into()
     })
 }

@@ -24,7 +24,7 @@ const LIFETIME_SECONDS_DEFAULT: i64 = 300;
 /// A token is renewed this long before it expires, or at half of a shorter lifetime.
 const MARGIN_SECONDS: i64 = 60;
 
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct SignIn {
     pub(crate) gateway: String,
     /// The tenant and one of the person's authors. It names the spool.

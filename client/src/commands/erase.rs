@@ -14,6 +14,7 @@ use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use waggle_config::limits::KEY_CACHE_AGE_MAX;
 use waggle_domain::base::encoding::{LineEndings, decode};
+use waggle_domain::base::handle::Handle;
 use waggle_domain::base::id::{MemoryId, TenantId};
 use waggle_domain::base::owner::PERSONAL;
 
@@ -28,8 +29,8 @@ const POLL_EVERY: Duration = Duration::from_millis(300);
 #[derive(clap::Args)]
 pub struct Args {
     /// A memory, and the episodes that it is derived from.
-    #[arg(long, group = "what", value_name = "ID")]
-    memory: Option<MemoryId>,
+    #[arg(long, group = "what", value_name = "ID", value_parser = full_or_short_id)]
+    memory: Option<String>,
     /// A session, and the memories that only it supports. Without admin:write, only what you wrote in it.
     #[arg(long, group = "what", value_name = "ID")]
     session: Option<String>,
@@ -202,10 +203,32 @@ pub fn check_complete(report: &Value, again: &str) -> Result<()> {
     Ok(())
 }
 
+fn full_or_short_id(text: &str) -> Result<String> {
+    if Handle::parse(text).is_some() {
+        return Ok(text.to_owned());
+    }
+    Ok(text.parse::<MemoryId>()?.to_string())
+}
+
+/// Only a credential that reads the memory can look up its short ID.
+fn full_id(args: &Args, id: &str) -> Result<String> {
+    let Some(handle) = Handle::parse(id) else {
+        return Ok(id.to_owned());
+    };
+    let advice = "look up the short ID; `waggle memory show` prints the full one";
+    let client = args.client.public().context(advice)?;
+    match client.get(&format!("/api/graph/nodes/{}", percent(id))) {
+        Err(error) if Failure::from_error(&error).exit == failure::NOT_FOUND => {
+            Ok(super::trash::id_of(&client, handle)?.to_string())
+        }
+        memory => Ok(cell(&memory.context(advice)?["id"])),
+    }
+}
+
 fn selector(args: &Args) -> Result<Value> {
     let mut body = json!({
         "tenant_id": args.tenant_id.as_ref().map(TenantId::as_str),
-        "memory_id": args.memory.map(|id| id.to_string()),
+        "memory_id": args.memory.as_deref().map(|id| full_id(args, id)).transpose()?,
         "session_id": args.session,
         "project": args.project,
         "author": args.author,

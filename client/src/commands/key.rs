@@ -2,7 +2,7 @@
 
 use crate::client::ClientArgs;
 use crate::commands::person::{self, Restriction};
-use crate::output::{JsonArgs, OutputArgs, decode, print_error, row, table};
+use crate::output::{Detail, JsonArgs, OutputArgs, decode, print_error, row, table};
 use anyhow::{Result, bail};
 use serde_json::{Value, json};
 use waggle_config::runtime::clock::{Clock as _, System};
@@ -52,6 +52,8 @@ pub struct Create {
     client: ClientArgs,
     #[command(flatten)]
     output: JsonArgs,
+    #[command(flatten)]
+    detail: Detail,
 }
 
 #[derive(clap::Args)]
@@ -74,6 +76,8 @@ pub struct Revoke {
     client: ClientArgs,
     #[command(flatten)]
     output: JsonArgs,
+    #[command(flatten)]
+    detail: Detail,
 }
 
 #[derive(clap::Args)]
@@ -91,6 +95,8 @@ pub struct Rotate {
     client: ClientArgs,
     #[command(flatten)]
     output: JsonArgs,
+    #[command(flatten)]
+    detail: Detail,
 }
 
 pub fn run(verb: Verb) -> Result<()> {
@@ -110,7 +116,8 @@ pub fn run(verb: Verb) -> Result<()> {
                 "revoked": key.revoked,
                 "revoked_at": key.info.revoked_at,
             });
-            args.output.show(&shown)
+            let summary = format!("The key {} is revoked.\n", key.info.key_id);
+            args.output.show_or_tell(args.detail, &shown, &summary)
         }
     }
 }
@@ -166,7 +173,23 @@ fn create(args: &Create) -> Result<()> {
             "this gateway does not support namespace permissions; its unrestricted key was revoked; upgrade the gateway"
         );
     }
-    args.output.show(&shape_new(&created, &now()))
+    args.output
+        .show_or_tell(args.detail, &shape_new(&created, &now()), &summary_of_new(&created))
+}
+
+fn summary_of_new(created: &CreatedKey) -> String {
+    let key = &created.info;
+    let end = match &key.expires_at {
+        Some(at) => format!("expires at {at}"),
+        None => "does not expire".to_owned(),
+    };
+    format!(
+        "Created the key {} for {}, with {}. It {end}.\nCopy it now, because it is not shown again:\n\n{}\n",
+        key.key_id,
+        key.name,
+        [key.scopes.as_slice(), &key.permissions].concat().join(", "),
+        created.raw_api_key
+    )
 }
 
 fn rotate(args: &Rotate) -> Result<()> {
@@ -182,7 +205,18 @@ fn rotate(args: &Rotate) -> Result<()> {
     let rotated: RotatedKey = decode(&rotated?)?;
     let mut shown = shape_new(&rotated.successor, &now());
     shown["replaces"] = shape(&rotated.replaces, &now());
-    args.output.show(&shown)
+    let old = &rotated.replaces;
+    let end = old
+        .revoked_at
+        .as_deref()
+        .or(old.expires_at.as_deref())
+        .unwrap_or("it is revoked");
+    let summary = format!(
+        "The key {} works until {end}.\n{}",
+        old.key_id,
+        summary_of_new(&rotated.successor)
+    );
+    args.output.show_or_tell(args.detail, &shown, &summary)
 }
 
 fn list(args: &List) -> Result<()> {

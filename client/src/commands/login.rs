@@ -1,10 +1,11 @@
 //! `waggle login` and `waggle logout`: a sign-in at the gateway or its identity provider, for commands, the bridge and hooks.
 
-use std::path::PathBuf;
-use std::time::Duration;
+mod flow;
+
+use std::io::IsTerminal as _;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
-use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::client::{Client, ClientArgs, Network, SignIn, block_on, variable_text, without_mcp};
@@ -12,16 +13,13 @@ use crate::commands::agent_hook::spool::Spool;
 use crate::commands::connect::mcp_url;
 use crate::context::{self, Context};
 use crate::failure::{self, Failure};
-use crate::oauth::{Callback, endpoint, send};
 use crate::output::{OutputArgs, decode, print, print_error};
 use crate::responses::Capabilities;
 
-const DEVICE_GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
-/// RFC 8628: the default pause between two polls, and what `slow_down` adds to it.
-const POLL_SECONDS: u64 = 5;
-const DEVICE_SECONDS_MAX: u64 = 1_800;
+/// Asks the gateway for a second sign-in, without an administrator's rights. Other issuers ignore it (RFC 6749, section 3.2).
+const ORDINARY: &str = "ordinary_grant";
 
-#[derive(clap::Args)]
+#[derive(clap::Args, Clone)]
 pub struct Login {
     /// The gateway's URL. Default: WAGGLE_URL, then that of the last sign-in, then that of `waggle dev`.
     #[arg(long, value_name = "URL")]
@@ -29,7 +27,7 @@ pub struct Login {
     /// Its admin listener, for admin commands. Default: WAGGLE_ADMIN_URL.
     #[arg(long, value_name = "URL")]
     admin_url: Option<String>,
-    /// Sign in for `waggle person`, `repository` and `erase`. Your agents keep their own sign-in, without these rights.
+    /// Also sign in for `waggle person`, `project` and `erase`. Your agents and other commands get none of these rights.
     #[arg(long, conflicts_with = "admin_url")]
     admin: bool,
     /// Show a code to enter on another device, for a machine without a browser.
@@ -54,30 +52,6 @@ pub struct Login {
     output: OutputArgs,
 }
 
-/// The `oidc` of the gateway's `/api/auth/config`.
-#[derive(Deserialize)]
-struct Settings {
-    issuer: String,
-    client_id: Option<String>,
-    scopes: Vec<String>,
-    resource: String,
-}
-
-/// The provider's discovery document.
-#[derive(Deserialize)]
-struct Provider {
-    issuer: String,
-    authorization_endpoint: String,
-    token_endpoint: String,
-    device_authorization_endpoint: Option<String>,
-    registration_endpoint: Option<String>,
-    revocation_endpoint: Option<String>,
-    #[serde(default)]
-    authorization_response_iss_parameter_supported: bool,
-    #[serde(default)]
-    scopes_supported: Vec<String>,
-}
-
 impl Login {
     pub(crate) fn at(url: &str, ca_file: Option<PathBuf>, device: bool, output: OutputArgs) -> Self {
         Self {
@@ -97,6 +71,21 @@ impl Login {
 
 pub fn login(args: &Login) -> Result<()> {
     let (context, user) = sign_in(args)?;
+    if args.admin && !has_ordinary_credential(without_mcp(&context.mcp_url)) {
+        // A provider gives one refresh token for each visit. A script would not expect a second.
+        if std::io::stderr().is_terminal() {
+            print_error(
+                "Allow one more sign-in, without an administrator's rights, for your agents and other commands.",
+            );
+            sign_in(&Login {
+                admin: false,
+                scopes: Vec::new(),
+                ..args.clone()
+            })?;
+        } else {
+            print_error("note: for your agents and other commands, also run `waggle login`");
+        }
+    }
     let report =
         json!({"url": context.mcp_url, "tenant_id": context.tenant, "author": user.author, "scopes": user.scopes});
     args.output.show(&report, || {
@@ -116,14 +105,45 @@ pub fn login(args: &Login) -> Result<()> {
     })
 }
 
+/// Whether a key or a sign-in is saved for agents. One that the gateway refuses does not count.
+fn has_ordinary_credential(gateway: &str) -> bool {
+    if context::saved_key(gateway).is_some_and(|file| file.is_file()) {
+        return true;
+    }
+    let Some(file) = context::saved_sign_in(gateway).filter(|file| file.is_file()) else {
+        return false;
+    };
+    let outcome = Client::for_admin(gateway, &file).and_then(|client| who(&client));
+    !outcome.is_err_and(|error| Failure::from_error(&error).exit == failure::PERMISSION)
+}
+
+/// Saves the second pair of tokens that the gateway has given an administrator.
+fn save_ordinary(of_administrator: &SignIn, tokens: &Value, names: &[String]) -> Result<()> {
+    let file = context::saved_sign_in(&of_administrator.gateway).context("find a home directory for the sign-in")?;
+    let user = names.iter().max_by_key(|name| Spool::last_use(&file, name));
+    let mut ordinary = SignIn {
+        user: user.cloned().unwrap_or_default(),
+        scope: tokens["scope"].as_str().unwrap_or_default().to_owned(),
+        refresh_token: None,
+        ..of_administrator.clone()
+    };
+    ordinary.accept(tokens)?;
+    ordinary.save(&file)
+}
+
+fn default_url() -> Option<String> {
+    [context::LOGIN, context::DEV]
+        .into_iter()
+        .find_map(|name| Some(Context::load(name).ok()??.mcp_url))
+}
+
 /// Signs in, and saves the tokens and the context.
 pub(crate) fn sign_in(args: &Login) -> Result<(Context, Capabilities)> {
-    let last = || {
-        [context::LOGIN, context::DEV]
-            .into_iter()
-            .find_map(|name| Some(Context::load(name).ok()??.mcp_url))
-    };
-    let url = args.url.clone().or_else(|| variable_text("WAGGLE_URL")).or_else(last);
+    let url = args
+        .url
+        .clone()
+        .or_else(|| variable_text("WAGGLE_URL"))
+        .or_else(default_url);
     let url = mcp_url(&url.ok_or_else(|| Failure::new(failure::USAGE, "no gateway is named").next("pass --url"))?)?;
     let gateway = without_mcp(&url).to_owned();
     let ca_file = args
@@ -135,7 +155,9 @@ pub(crate) fn sign_in(args: &Login) -> Result<(Context, Capabilities)> {
         ca_file: ca_file.map(std::path::absolute).transpose()?,
         ..SignIn::default()
     };
-    block_on(authenticate(args, &mut sign_in))?;
+    let wants_ordinary = args.admin && !has_ordinary_credential(&gateway);
+    let further = Vec::from_iter(wants_ordinary.then_some((ORDINARY, "true")));
+    let tokens = block_on(flow::authenticate(args, &mut sign_in, &further))?;
 
     // One file for each gateway: installed hooks name it together with their URL.
     let saved = if args.admin {
@@ -155,8 +177,12 @@ pub(crate) fn sign_in(args: &Login) -> Result<(Context, Capabilities)> {
     // A person who was invited again is another author, and keeps the spool that has their waiting messages.
     let name_of = |author: &String| json!([user.tenant_id, author]).to_string();
     let me = client.me().unwrap_or_default();
-    let names = me.other_authors.iter().chain([&user.author]).map(name_of);
+    let names = Vec::from_iter(me.other_authors.iter().chain([&user.author]).map(name_of));
+    if let Some(tokens) = tokens.get(ORDINARY).filter(|_| wants_ordinary) {
+        save_ordinary(&sign_in, tokens, &names)?;
+    }
     sign_in.user = names
+        .into_iter()
         .max_by_key(|name| Spool::last_use(&file, name))
         .unwrap_or_default();
     sign_in.save(&file)?;
@@ -177,6 +203,12 @@ pub(crate) fn sign_in(args: &Login) -> Result<(Context, Capabilities)> {
     };
     if !args.admin || context::names().is_empty() {
         context.save(context::LOGIN)?;
+    } else if let Some(other) = default_url().filter(|other| *other != context.mcp_url) {
+        print_error(&format!(
+            "note: commands without --url still go to {}; `waggle login --url {}` changes that",
+            without_mcp(&other),
+            without_mcp(&context.mcp_url)
+        ));
     }
     if sign_in.refresh_token.is_none() {
         print_error("warning: the provider issued no refresh token, so this sign-in ends when its token expires");
@@ -189,233 +221,47 @@ fn who(client: &Client) -> Result<Value> {
     client.post("/api/tools/memory_capabilities", &json!({}))
 }
 
-async fn get(sign_in: &SignIn, url: &str) -> Result<Value> {
-    let target = endpoint(url)?;
-    match send(sign_in.http(&target)?.get(target)).await {
-        Ok((status, body)) if status.is_success() => Ok(body),
-        Ok((status, _)) => {
-            let next = if status.is_redirection() || [401, 403].contains(&status.as_u16()) {
-                "if an access proxy guards the gateway, save its token with `waggle connect URL --header 'NAME: VALUE'`"
-            } else if status.is_server_error() {
-                "try again in a few seconds"
-            } else {
-                "check the address; the gateway's root page shows the command to run"
-            };
-            Err(Failure::new(failure::UNAVAILABLE, format!("{url} returned {status}"))
-                .next(next)
-                .into())
-        }
-        Err(error) => Err(crate::client::unreachable(url, error.root_cause()).into()),
-    }
-}
-
-async fn authenticate(args: &Login, sign_in: &mut SignIn) -> Result<()> {
-    let mut config = get(sign_in, &format!("{}/api/auth/config", sign_in.gateway)).await?;
-    let Ok(settings) = serde_json::from_value::<Settings>(config.get_mut("oidc").map(Value::take).unwrap_or_default())
-    else {
-        let what = format!(
-            "{} has no identity provider, and its own sign-in is off",
-            sign_in.gateway
-        );
-        return Err(Failure::new(failure::CONFIGURATION, what)
-            .next("use an API key, as in `waggle connect URL --key-file FILE`, or have sign_in.mode turned on")
-            .into());
-    };
-    // Otherwise a server could collect tokens for another one (RFC 9728).
-    if without_mcp(&settings.resource) != sign_in.gateway {
-        let what = format!("this gateway calls itself {}", settings.resource);
-        return Err(Failure::new(failure::CONFIGURATION, what)
-            .next("sign in with that URL if you trust it")
-            .into());
-    }
-    let discovery = format!(
-        "{}/.well-known/openid-configuration",
-        settings.issuer.trim_end_matches('/')
-    );
-    let provider: Provider =
-        serde_json::from_value(get(sign_in, &discovery).await?).with_context(|| format!("read {discovery}"))?;
-    anyhow::ensure!(
-        provider.issuer == settings.issuer,
-        "{discovery} describes another issuer"
-    );
-    let offline = provider
-        .scopes_supported
-        .iter()
-        .filter(|scope| *scope == "offline_access");
-    let administration = ["admin:read", "admin:write"].map(str::to_owned);
-    let scopes: Vec<&str> = settings
-        .scopes
-        .iter()
-        .chain(&args.scopes)
-        .chain(administration.iter().filter(|_| args.admin))
-        .chain(offline)
-        .map(String::as_str)
-        .collect();
-    match authorize(args, sign_in, &settings, &provider, &scopes).await {
-        // Keycloak lists the scope for the whole realm, and refuses it to a client that lacks it.
-        Err(error) if scopes.contains(&"offline_access") && refuses_scope(&error) => {
-            print_error("The provider refused the scopes; trying again without offline_access.");
-            let fewer: Vec<&str> = scopes.into_iter().filter(|scope| *scope != "offline_access").collect();
-            authorize(args, sign_in, &settings, &provider, &fewer).await
-        }
-        outcome => outcome,
-    }
-}
-
-/// The codes of the authorisation endpoint and of Keycloak's token endpoint.
-fn refuses_scope(error: &anyhow::Error) -> bool {
-    matches!(
-        Failure::from_error(error).code.as_deref(),
-        Some("invalid_scope" | "not_allowed")
-    )
-}
-
-async fn authorize(
-    args: &Login,
-    sign_in: &mut SignIn,
-    settings: &Settings,
-    provider: &Provider,
-    scopes: &[&str],
-) -> Result<()> {
-    let scope = scopes.join(" ");
-    sign_in.scope.clone_from(&scope);
-    let callback = if args.device {
-        None
-    } else {
-        Some(Callback::listen(args.callback_port).await?)
-    };
-    sign_in.client_id = match args
-        .client_id
-        .clone()
-        .or(settings.client_id.clone())
-        .filter(|id| !id.is_empty())
+/// Revokes and removes a sign-in, if that is what the file has.
+fn end(file: &Path) -> Result<()> {
+    let Ok(sign_in) = SignIn::load(file) else { return Ok(()) };
+    if let Some((url, token)) = sign_in.revocation_endpoint.as_ref().zip(sign_in.refresh_token.as_ref())
+        && let Err(error) = block_on(sign_in.post(url, &[("token", token), ("token_type_hint", "refresh_token")]))
     {
-        Some(id) => id,
-        None => register(sign_in, provider, callback.as_ref()).await?,
-    };
-    sign_in.resource.clone_from(&settings.resource);
-    sign_in.token_endpoint.clone_from(&provider.token_endpoint);
-    sign_in.revocation_endpoint.clone_from(&provider.revocation_endpoint);
-    let Some(callback) = callback else {
-        let response = device_flow(sign_in, provider, &scope).await?;
-        return sign_in.accept(&response);
-    };
-    let mut url = endpoint(&provider.authorization_endpoint)?;
-    // OpenID Connect grants offline access only with a consent prompt. In Entra ID that prompt locks out every user who may
-    // not consent, and is not needed.
-    let asks_consent = scopes.contains(&"offline_access") && url.host_str() != Some("login.microsoftonline.com");
-    url.query_pairs_mut()
-        .extend_pairs([
-            ("client_id", &sign_in.client_id),
-            ("scope", &scope),
-            ("resource", &sign_in.resource),
-        ])
-        .extend_pairs(asks_consent.then_some(("prompt", "consent")));
-    let code = callback.authorize(url, &sign_in.gateway, !args.no_open_browser).await?;
-    anyhow::ensure!(
-        code.issuer.as_ref().map_or(
-            !provider.authorization_response_iss_parameter_supported,
-            |issuer| *issuer == provider.issuer
-        ),
-        "the sign-in came back from another issuer"
-    );
-    let response = sign_in.post(&sign_in.token_endpoint, &code.grant()).await?;
-    sign_in.accept(&response)
+        print_error(&format!("warning: the provider has not revoked the sign-in: {error:#}"));
+    }
+    std::fs::remove_file(file).with_context(|| format!("remove {}", file.display()))?;
+    Ok(())
 }
 
-/// Registers a public client (RFC 7591), and returns its ID.
-async fn register(sign_in: &SignIn, provider: &Provider, callback: Option<&Callback>) -> Result<String> {
-    let next = "pass --client-id, or have oidc.client_id set";
-    let Some(url) = &provider.registration_endpoint else {
-        return Err(Failure::new(
-            failure::CONFIGURATION,
-            "the provider has no dynamic client registration",
-        )
-        .next(next)
-        .into());
-    };
-    let client = json!({
-        "client_name": "waggle",
-        "application_type": "native",
-        "token_endpoint_auth_method": "none",
-        "grant_types": [callback.map_or(DEVICE_GRANT, |_| "authorization_code"), "refresh_token"],
-        "response_types": Vec::from_iter(callback.map(|_| "code")),
-        "redirect_uris": Vec::from_iter(callback.map(|callback| &callback.redirect)),
-    });
-    let url = endpoint(url)?;
-    let (_, response) = send(sign_in.http(&url)?.post(url).json(&client))
-        .await
-        .context("register a client")?;
-    let id = response["client_id"].as_str().map(str::to_owned);
-    id.ok_or_else(|| {
-        SignIn::refusal("the provider did not register a client", &response)
-            .next(next)
-            .into()
-    })
-}
-
-/// RFC 8628. Returns the last response of the token endpoint.
-async fn device_flow(sign_in: &SignIn, provider: &Provider, scope: &str) -> Result<Value> {
-    let Some(url) = &provider.device_authorization_endpoint else {
-        let next = "leave out --device, and forward --callback-port from a machine with a browser";
-        return Err(Failure::new(failure::CONFIGURATION, "the provider has no device flow")
-            .next(next)
-            .into());
-    };
-    // Keycloak may require PKCE here too, and Auth0 names the API by `audience`. Others ignore both.
-    let (verifier, challenge) = crate::oauth::pkce()?;
-    let request = [
-        ("scope", scope),
-        ("audience", &sign_in.resource),
-        ("code_challenge", &challenge),
-        ("code_challenge_method", "S256"),
-    ];
-    let started = sign_in.post(url, &request).await?;
-    let [Some(device_code), Some(user_code), Some(page)] =
-        ["device_code", "user_code", "verification_uri"].map(|name| started[name].as_str())
-    else {
-        return Err(SignIn::refusal("the provider did not start the device flow", &started).into());
-    };
-    let lifetime = started["expires_in"]
-        .as_u64()
-        .unwrap_or(DEVICE_SECONDS_MAX)
-        .min(DEVICE_SECONDS_MAX);
-    print_error(&format!(
-        "Within {lifetime} s, open {page} and enter the code {user_code}"
-    ));
-    let (mut pause, mut waited) = (started["interval"].as_u64().unwrap_or(POLL_SECONDS).clamp(1, 60), 0);
-    while waited < lifetime {
-        tokio::time::sleep(Duration::from_secs(pause)).await;
-        waited += pause;
-        let grant = [
-            ("grant_type", DEVICE_GRANT),
-            ("device_code", device_code),
-            ("code_verifier", &verifier),
-        ];
-        let response = sign_in.post(&sign_in.token_endpoint, &grant).await?;
-        match response["error"].as_str() {
-            Some("authorization_pending") => {}
-            Some("slow_down") => pause += POLL_SECONDS,
-            _ => return Ok(response),
+/// `waggle login --admin` saves no context beside another one.
+fn end_administrators_sign_ins() -> Result<()> {
+    let mut said = String::new();
+    for file in context::saved_sign_ins() {
+        let Ok(SignIn { gateway, .. }) = SignIn::load(&file) else {
+            continue;
+        };
+        if context::saved_admin_sign_in(&gateway).as_ref() == Some(&file) {
+            for own in context::saved_sign_in(&gateway).iter().chain([&file]) {
+                end(own)?;
+            }
+            said += &format!("Signed out of {gateway}.\n");
         }
     }
-    Err(Failure::new(failure::TIME_OUT, format!("the sign-in timed out after {lifetime} s")).into())
+    print(if said.is_empty() {
+        "No user is signed in.\n"
+    } else {
+        &said
+    })
 }
 
 pub fn logout() -> Result<()> {
     let Some(context) = Context::load(context::LOGIN)? else {
-        return print("No user is signed in.\n");
+        return end_administrators_sign_ins();
     };
     let saved = SignIn::load(&context.key_file).ok();
     let of_administrator = context::saved_admin_sign_in(without_mcp(&context.mcp_url));
     for file in of_administrator.iter().chain([&context.key_file]) {
-        let Ok(sign_in) = SignIn::load(file) else { continue };
-        if let Some((url, token)) = sign_in.revocation_endpoint.as_ref().zip(sign_in.refresh_token.as_ref())
-            && let Err(error) = block_on(sign_in.post(url, &[("token", token), ("token_type_hint", "refresh_token")]))
-        {
-            print_error(&format!("warning: the provider has not revoked the sign-in: {error:#}"));
-        }
-        std::fs::remove_file(file).with_context(|| format!("remove {}", file.display()))?;
+        end(file)?;
     }
     let copies = [
         context::saved_key(&context.mcp_url),

@@ -3,6 +3,7 @@
 pub(super) mod change;
 mod list;
 mod recheck;
+pub(super) mod summary;
 
 use std::io::IsTerminal as _;
 
@@ -13,9 +14,9 @@ use waggle_domain::base::owner::person_of;
 
 use crate::client::{ClientArgs, percent};
 use crate::failure::{self, Failure};
-use crate::output::{OutputArgs, decode, print_error, table};
+use crate::output::{Detail, Format, OutputArgs, decode, print_error, table};
 use crate::project::Project;
-use crate::responses::{Memory, Recall, RelatedLine};
+use crate::responses::{Memory, Recall};
 
 /// A label of ours is a line of the content; the gateway's bound is in bytes.
 const LABEL_CHARS_MAX: usize = 80;
@@ -75,6 +76,8 @@ pub struct Add {
     client: ClientArgs,
     #[command(flatten)]
     output: OutputArgs,
+    #[command(flatten)]
+    detail: Detail,
 }
 
 #[derive(clap::Args)]
@@ -90,6 +93,8 @@ pub struct Search {
     client: ClientArgs,
     #[command(flatten)]
     output: OutputArgs,
+    #[command(flatten)]
+    detail: Detail,
 }
 
 #[derive(clap::Args)]
@@ -100,6 +105,8 @@ pub struct Show {
     client: ClientArgs,
     #[command(flatten)]
     output: OutputArgs,
+    #[command(flatten)]
+    detail: Detail,
 }
 
 #[derive(clap::Args)]
@@ -153,10 +160,9 @@ pub fn run(verb: Verb) -> Result<()> {
                 arguments.insert("supersedes".into(), json!(args.supersedes));
             }
             args.scope.put_into(&mut arguments);
-            let (data, text) = args.client.public()?.tool("store_node", &Value::Object(arguments))?;
+            let client = args.client.public()?;
+            let (data, text) = client.tool("store_node", &Value::Object(arguments))?;
             let memory: Memory = decode(&data)?;
-            // Scripts read the tool's text from a pipe.
-            let is_terminal = std::io::stdout().is_terminal();
             let given = args.scope.project.as_deref().unwrap_or_default();
             if let Some(here) = Project::here().filter(|here| given.is_empty() || here.is_mistaken_as(given)) {
                 print_error(&format!(
@@ -165,8 +171,8 @@ pub fn run(verb: Verb) -> Result<()> {
                 ));
             }
             args.output.show(&data, || {
-                if is_terminal {
-                    stored(&memory)
+                if args.detail.is_summary() {
+                    summary::stored(&memory, &summary::access(&client, &memory.project))
                 } else {
                     format!("{}\n", text.trim_end())
                 }
@@ -177,9 +183,13 @@ pub fn run(verb: Verb) -> Result<()> {
             arguments.insert("query".into(), json!(args.query));
             arguments.insert("max_nodes".into(), json!(args.limit));
             // The default budget holds about ten hits.
-            let budget =
-                (args.limit as usize * TOKEN_BUDGET_DEFAULT / 10).clamp(TOKEN_BUDGET_DEFAULT, TOKEN_BUDGET_MAX);
-            arguments.insert("token_budget".into(), json!(budget));
+            let mut budget = (args.limit as usize * TOKEN_BUDGET_DEFAULT / 10).max(TOKEN_BUDGET_DEFAULT);
+            if args.detail.is_summary() && args.output.format() == Format::Table {
+                // Only an explained hit says whether it is a rule, and that takes room.
+                arguments.insert("explain".into(), json!(true));
+                budget *= 2;
+            }
+            arguments.insert("token_budget".into(), json!(budget.min(TOKEN_BUDGET_MAX)));
             args.scope.put_into(&mut arguments);
             // An agent may run this, and hooks would record what it makes of the result.
             let recorded_in = crate::bridge::recorded_in().filter(|_| !std::io::stdout().is_terminal());
@@ -187,7 +197,16 @@ pub fn run(verb: Verb) -> Result<()> {
             let client = client.naming_projects("waggle-repository", recorded_in.as_deref());
             let data = client.recall(&Value::Object(arguments))?;
             let recall = decode(&data)?;
-            args.output.show(&data, || found(&recall))
+            args.output.show(&data, || {
+                found(
+                    &recall,
+                    if args.detail.is_summary() {
+                        summary::hits
+                    } else {
+                        records
+                    },
+                )
+            })
         }
         Verb::Show(args) => show(&args),
     }
@@ -233,49 +252,14 @@ fn show(args: &Show) -> Result<()> {
         data["node"] = whole;
     }
     data["history"] = json!(pages);
+    if args.detail.is_summary() {
+        text = summary::history(&pages, &data["node"])?;
+    }
     args.output.show(&data, || text)
 }
 
-/// One line for a stored memory, then what it replaced and what it may replace.
-fn stored(memory: &Memory) -> String {
-    let verb = if memory.created { "stored" } else { "already stored as" };
-    let open = memory.conflicts.iter().filter(|conflict| conflict.state == "open");
-    let notes: String = open
-        .map(|conflict| format!("; conflicts with {}", conflict.with))
-        .collect();
-    let mut text = format!("{verb} {}{notes}\n", memory.id);
-    if !memory.readers.is_empty() {
-        text += &format!("{}.\n", memory.readers);
-    }
-    text.extend(memory.warnings.iter().map(|warning| format!("warning: {warning}\n")));
-    for id in &memory.superseded {
-        text += &format!("replaces {id}; `waggle page restore {id}` brings that back\n");
-    }
-    if !memory.nearest.is_empty() {
-        let row = |line: &RelatedLine| {
-            let state = match line.project.as_str() {
-                _ if line.retired => "retired",
-                "" => "current",
-                _ => "current, with --project .all",
-            };
-            vec![
-                line.id.clone(),
-                line.age.clone(),
-                state.to_owned(),
-                one_line(&line.content),
-            ]
-        };
-        text += "\nIf it replaces or repeats one of these, add it again with --supersedes ID:\n";
-        text += &table(
-            &["ID", "AGE", "STATE", "TEXT"],
-            &memory.nearest.iter().map(row).collect::<Vec<_>>(),
-        );
-    }
-    text
-}
-
 /// What was recalled as a table, best first, then what the reader must know about it.
-fn found(recall: &Recall) -> String {
+fn found(recall: &Recall, as_table: fn(&[Memory]) -> String) -> String {
     let mut nodes = recall.nodes.clone();
     // The best hit may be a turn from which no memory was extracted.
     let mut other_sides = 0;
@@ -294,6 +278,7 @@ fn found(recall: &Recall) -> String {
                 updated_at: turn.observed_at.clone(),
                 origin_site: turn.origin_site.clone(),
                 written_by: turn.written_by.clone(),
+                written_as: turn.written_as.clone(),
                 project: turn.project.clone(),
                 ..Memory::default()
             };
@@ -315,6 +300,24 @@ fn found(recall: &Recall) -> String {
             closest.collect::<String>()
         );
     }
+    let mut shown = as_table(&nodes);
+    // Both ends carry the mark of their conflict.
+    let mut told = Vec::new();
+    for node in &nodes {
+        for conflict in &node.conflicts {
+            if conflict.state == "open" && !told.contains(&&conflict.edge_id) {
+                shown.push_str(&format!("open conflict between {} and {}\n", node.id, conflict.with));
+                told.push(&conflict.edge_id);
+            }
+        }
+    }
+    if recall.truncated {
+        shown += "more matches did not fit; narrow the search, or raise --limit\n";
+    }
+    shown + &warnings
+}
+
+fn records(nodes: &[Memory]) -> String {
     let row = |node: &Memory| {
         let day = node.updated_at.chars().take(10).collect();
         vec![
@@ -336,24 +339,10 @@ fn found(recall: &Recall) -> String {
     } else {
         "BY"
     };
-    let mut shown = table(
+    table(
         &["KIND", "UPDATED", "MEMORY", "ID", site, by],
         &nodes.iter().map(row).collect::<Vec<_>>(),
-    );
-    // Both ends carry the mark of their conflict.
-    let mut told = Vec::new();
-    for node in &nodes {
-        for conflict in &node.conflicts {
-            if conflict.state == "open" && !told.contains(&&conflict.edge_id) {
-                shown.push_str(&format!("open conflict between {} and {}\n", node.id, conflict.with));
-                told.push(&conflict.edge_id);
-            }
-        }
-    }
-    if recall.truncated {
-        shown += "more matches did not fit; narrow the search, or raise --limit\n";
-    }
-    shown + &warnings
+    )
 }
 
 fn one_line(content: &str) -> String {
@@ -389,7 +378,7 @@ mod tests {
 
     #[test]
     fn what_was_found_is_a_table_with_its_conflicts() {
-        let found = |response: &Value| found(&decode(response).unwrap());
+        let found = |response: &Value| found(&decode(response).unwrap(), records);
         let mark = |with: &str| json!([{"edge_id": "e", "relationship": "contradicts", "with": with, "state": "open"}]);
         let answer = json!({"nodes": [
             {"id": "a", "node_type": "fact", "content": "we deploy\non Fridays", "updated_at": "2026-03-01T09:00:00.000Z",
@@ -414,17 +403,6 @@ open conflict between a and b
         assert_eq!(found(&nothing), "nothing found: other words\n");
         let partial = json!({"nodes": [], "warnings": ["index_incomplete"]});
         assert_eq!(found(&partial), "nothing found\nwarning: index_incomplete\n");
-    }
-
-    #[test]
-    fn a_stored_memory_is_one_line() {
-        let stored = |response: &Value| stored(&decode(response).unwrap());
-        let conflicts = json!([{"with": "b", "state": "open"}, {"with": "c", "state": "resolved"}]);
-        assert_eq!(
-            stored(&json!({"id": "a", "created": true, "conflicts": conflicts})),
-            "stored a; conflicts with b\n"
-        );
-        assert_eq!(stored(&json!({"id": "a", "created": false})), "already stored as a\n");
     }
 
     #[test]

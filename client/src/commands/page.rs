@@ -2,6 +2,8 @@
 
 mod failures;
 
+use std::io::IsTerminal as _;
+
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use waggle_domain::base::owner::PERSONAL;
@@ -10,6 +12,7 @@ use waggle_domain::state::curation::{DEMOTED, PINNED};
 
 use super::agent_hook::context::marks_of;
 use super::memory::change;
+use super::memory::summary::short_id;
 use crate::client::{Client, ClientArgs, percent};
 use crate::failure::Failure;
 use crate::output::{OutputArgs, decode, print, print_error, table};
@@ -251,7 +254,16 @@ fn path_of(id: &str) -> String {
 fn update(line: &Line, change: &Value, verb: &str) -> Result<()> {
     let updated = line.client.public()?.patch(&path_of(&line.id), change)?;
     let memory: Memory = decode(&updated)?;
-    line.output.show(&updated, || format!("{verb} {}\n", memory.id))
+    line.output.show(&updated, || outcome(verb, &memory))
+}
+
+/// Scripts read the line with the full ID.
+fn outcome(verb: &str, memory: &Memory) -> String {
+    if std::io::stdout().is_terminal() {
+        format!("#{} is {verb}.\n", short_id(&memory.id))
+    } else {
+        format!("{verb} {}\n", memory.id)
+    }
 }
 
 fn change_scope(line: &Line, project: &str, kind: &str) -> Result<()> {
@@ -309,7 +321,7 @@ fn set_pinned(line: &Line, is_pinned: bool) -> Result<()> {
         &json!({"node_id": memory.id, "tags": memory.tags, "expected_version": memory.version}),
     )?;
     line.output.show(&updated, || {
-        format!("{} {}\n", if is_pinned { "pinned" } else { "unpinned" }, memory.id)
+        outcome(if is_pinned { "pinned" } else { "unpinned" }, &memory)
     })
 }
 

@@ -278,8 +278,10 @@ pub fn run(verb: &Verb) -> Result<()> {
     let Verb::Remove(Remove { erase: true, .. }) = verb else {
         return common.output.show(&response, || people_table(&people));
     };
-    let report = super::erase::person(&client, tenant, &people[0])?;
+    let mut report = super::erase::person(&client, tenant, &people[0])?;
     response["erasure"] = report.clone();
+    // The person was found, so nothing was misspelled.
+    report["nothing_matched"] = json!(false);
     common
         .output
         .show(&response, || people_table(&people) + &super::erase::summary(&report))?;

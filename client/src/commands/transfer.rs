@@ -17,6 +17,7 @@ pub mod progress;
 pub mod report;
 mod rule_files;
 mod source;
+mod summary;
 mod vault;
 
 use crate::client::{Client, ClientArgs, percent};
@@ -146,6 +147,9 @@ pub fn export(args: Export) -> Result<()> {
                 let _ = std::fs::remove_file(&part);
             }
             done?;
+            if io::stdout().is_terminal() {
+                print(&format!("Exported to {}.\n", path.display()))?;
+            }
             if std::fs::metadata(&path).is_ok_and(|file| file.len() > UPLOAD_BYTES_MAX as u64) {
                 eprintln!(
                     "warning: {} exceeds the import limit of {} MiB; export each project separately (--project)",

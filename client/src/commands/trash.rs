@@ -1,17 +1,23 @@
 //! `waggle trash`: deleted memories, links and turns, until their period ends.
 
+use std::io::IsTerminal as _;
+
 use anyhow::Result;
 use serde_json::{Value, json};
+use waggle_domain::base::handle::Handle;
+use waggle_domain::base::id::MemoryId;
 
 use crate::client::{Client, ClientArgs, percent};
 use crate::failure::{self, Failure};
 use crate::output::{OutputArgs, cell, print_error, table};
 
 const PREVIEW_CHARS_MAX: usize = 60;
+/// The items in which a short ID is looked for.
+const SEARCHED_MAX: usize = 10_000;
 
 #[derive(clap::Subcommand)]
 pub enum Verb {
-    /// List what you wrote or deleted, newest first. An administrator sees everybody's.
+    /// List what you wrote or deleted, newest first. An administrator sees everybody's with --admin.
     List {
         /// The most items to show.
         #[arg(long, default_value_t = 50, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
@@ -22,7 +28,7 @@ pub enum Verb {
     /// Bring back one item, or a whole batch, under the same IDs.
     #[command(group = clap::ArgGroup::new("what").args(["id", "batch"]).required(true))]
     Restore(Selection),
-    /// Make deletions final. Needs an administrator's key, except in your personal project.
+    /// Make deletions final. Needs --admin or an administrator's key, except in your personal project.
     Empty {
         /// Confirm that these items can then come back only from a backup.
         #[arg(long, required = true)]
@@ -42,6 +48,9 @@ pub struct Selection {
     /// Only in this project.
     #[arg(long, value_name = "NAME")]
     project: Option<String>,
+    /// Use the sign-in of `waggle login --admin`.
+    #[arg(long, conflicts_with = "key_file")]
+    admin: bool,
     #[command(flatten)]
     client: ClientArgs,
     #[command(flatten)]
@@ -50,12 +59,29 @@ pub struct Selection {
 
 pub fn run(verb: &Verb) -> Result<()> {
     let (Verb::List { selection, .. } | Verb::Restore(selection) | Verb::Empty { selection, .. }) = verb;
-    let client = selection.client.public()?;
+    let client = if selection.admin {
+        selection.client.as_administrator()?
+    } else {
+        selection.client.public()?
+    };
     let mut body = json!({"id": selection.id, "batch": selection.batch, "project": selection.project});
+    if let Some(handle) = selection.id.as_deref().and_then(Handle::parse) {
+        body["id"] = json!(id_of(&client, handle)?.to_string());
+    }
     let (path, done) = match verb {
         Verb::List { limit, .. } => {
             let page = list(&client, body, *limit as usize)?;
-            return selection.output.show(&page, || overview(&page));
+            return selection.output.show(&page, || {
+                let is_partial = client
+                    .me()
+                    .is_ok_and(|me| me.scopes.iter().all(|scope| scope != "admin:write"));
+                if is_partial && page["days"] != 0 {
+                    print_error(
+                        "This lists only what you wrote or deleted. An administrator sees everybody's with --admin.",
+                    );
+                }
+                overview(&page, is_partial)
+            });
         }
         Verb::Restore(_) => ("/api/trash/restore", "RESTORED"),
         Verb::Empty { .. } => {
@@ -96,6 +122,21 @@ pub fn run(verb: &Verb) -> Result<()> {
     Ok(())
 }
 
+/// The item with this short ID among the newest in the trash.
+pub(super) fn id_of(client: &Client, handle: Handle) -> Result<MemoryId> {
+    let page = list(client, json!({}), SEARCHED_MAX)?;
+    let items = page["items"].as_array().into_iter().flatten();
+    for id in items.filter_map(|item| item["id"].as_str()?.parse::<MemoryId>().ok()) {
+        if Handle::of(&id.bytes()) == handle {
+            return Ok(id);
+        }
+    }
+    let failure = Failure::new(failure::NOT_FOUND, format!("{handle} was not found"));
+    Err(failure
+        .next("give the full ID, from `waggle trash list` or `waggle memory show`")
+        .into())
+}
+
 fn list(client: &Client, mut arguments: Value, limit: usize) -> Result<Value> {
     let mut items = Vec::new();
     loop {
@@ -118,7 +159,7 @@ fn list(client: &Client, mut arguments: Value, limit: usize) -> Result<Value> {
     }
 }
 
-fn overview(page: &Value) -> String {
+fn overview(page: &Value, is_partial: bool) -> String {
     let row = |item: &Value| {
         let preview = cell(&item["preview"]);
         let mut text: String = preview.chars().take(PREVIEW_CHARS_MAX).collect();
@@ -135,6 +176,7 @@ fn overview(page: &Value) -> String {
         [] if page["days"] == 0 => {
             "The trash is off. An operator turns it on with `days` in the [trash] section of the policy.\n".to_owned()
         }
+        [] if is_partial && std::io::stdout().is_terminal() => "Nothing of yours is in the trash.\n".to_owned(),
         [] => "The trash is empty.\n".to_owned(),
         _ => {
             table(&["BATCH", "ID", "KIND", "PROJECT", "CAUSE", "UNTIL", "TEXT"], &rows)

@@ -40,7 +40,14 @@ pub fn run(args: &Args) -> Result<()> {
     ]];
     let head = ["NAME", "ID", "KIND", "AUTHOR", "KEY EXPIRES"];
     args.output.show(&response, || {
-        format!("{}This credential {}.\n", table(&head, &rows), personal_memory(&me))
+        let mut text = format!("{}This credential {}.\n", table(&head, &rows), personal_memory(&me));
+        let administrator = args.client.as_administrator().and_then(|client| client.me());
+        if administrator
+            .is_ok_and(|own| own.person.id == me.person.id && own.scopes.iter().any(|scope| scope == "admin:write"))
+        {
+            text += "You are signed in as an administrator.\n";
+        }
+        text
     })
 }
 

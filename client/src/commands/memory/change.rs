@@ -5,8 +5,9 @@ use serde_json::json;
 use waggle_domain::state::curation::{DEMOTED, PINNED};
 
 use super::label_of;
+use super::summary::short_id;
 use crate::client::{ClientArgs, percent};
-use crate::output::{OutputArgs, cell, decode, print_error};
+use crate::output::{Detail, OutputArgs, cell, decode, print_error};
 use crate::responses::{Memory, Recall};
 
 #[derive(clap::Args)]
@@ -33,6 +34,8 @@ pub struct Edit {
     client: ClientArgs,
     #[command(flatten)]
     output: OutputArgs,
+    #[command(flatten)]
+    detail: Detail,
 }
 
 #[derive(clap::Args)]
@@ -43,6 +46,8 @@ pub struct Delete {
     client: ClientArgs,
     #[command(flatten)]
     output: OutputArgs,
+    #[command(flatten)]
+    detail: Detail,
 }
 
 pub(crate) fn edit(args: &Edit) -> Result<()> {
@@ -83,6 +88,14 @@ pub(crate) fn edit(args: &Edit) -> Result<()> {
         print_error(&format!("note: {}", memory.readers));
     }
     args.output.show(&data, || {
+        if args.detail.is_summary() {
+            return format!(
+                "Changed #{}. It is {}, in version {}.\n",
+                short_id(&memory.id),
+                memory.state,
+                memory.version
+            );
+        }
         format!("updated {} to version {}\n", memory.id, memory.version)
     })
 }
@@ -93,5 +106,13 @@ pub(super) fn delete(args: &Delete) -> Result<()> {
         .public()?
         .tool("delete_node", &json!({"node_id": args.id}))?;
     let memory: Memory = decode(&data)?;
-    args.output.show(&data, || format!("deleted {}\n", memory.id))
+    args.output.show(&data, || {
+        if args.detail.is_summary() {
+            return format!(
+                "Deleted #{}. `waggle trash list` shows what can be restored.\n",
+                short_id(&memory.id)
+            );
+        }
+        format!("deleted {}\n", memory.id)
+    })
 }

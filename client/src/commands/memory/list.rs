@@ -3,9 +3,9 @@
 use anyhow::Result;
 use serde_json::{Map, Value, json};
 
-use super::{Scope, one_line};
+use super::{Scope, one_line, summary};
 use crate::client::{ClientArgs, percent};
-use crate::output::{OutputArgs, decode, print_error, table};
+use crate::output::{Detail, OutputArgs, decode, print_error, table};
 use crate::responses::{Memory, MemoryList};
 
 /// The gateway's largest page.
@@ -28,6 +28,8 @@ pub struct Args {
     client: ClientArgs,
     #[command(flatten)]
     output: OutputArgs,
+    #[command(flatten)]
+    detail: Detail,
 }
 
 pub(super) fn run(args: &Args) -> Result<()> {
@@ -49,26 +51,36 @@ pub(super) fn run(args: &Args) -> Result<()> {
         }
         query.insert("cursor".into(), json!(page.next_cursor));
     };
-    let row = |node: &Value| {
-        let memory: Memory = decode(node)?;
+    let memories: Vec<Memory> = nodes.iter().map(decode).collect::<Result<_>>()?;
+    args.output.show(&json!({"nodes": nodes, "truncated": truncated}), || {
+        if !args.detail.is_summary() {
+            records(&memories)
+        } else if memories.is_empty() {
+            "There is no such memory that you can read.\n".to_owned()
+        } else {
+            summary::hits(&memories)
+        }
+    })?;
+    if truncated {
+        print_error(&format!(
+            "stopped after {} memories; raise --limit to see more",
+            memories.len()
+        ));
+    }
+    Ok(())
+}
+
+fn records(memories: &[Memory]) -> String {
+    let mut rows = Vec::new();
+    for memory in memories.iter().cloned() {
         let day = memory.updated_at.chars().take(10).collect();
-        Ok(vec![
+        rows.push(vec![
             memory.node_type,
             memory.state,
             day,
             one_line(&memory.content),
             memory.id,
-        ])
-    };
-    let rows: Vec<Vec<String>> = nodes.iter().map(row).collect::<Result<_>>()?;
-    args.output.show(&json!({"nodes": nodes, "truncated": truncated}), || {
-        table(&["KIND", "STATE", "UPDATED", "MEMORY", "ID"], &rows)
-    })?;
-    if truncated {
-        print_error(&format!(
-            "stopped after {} memories; raise --limit to see more",
-            rows.len()
-        ));
+        ]);
     }
-    Ok(())
+    table(&["KIND", "STATE", "UPDATED", "MEMORY", "ID"], &rows)
 }

@@ -16,14 +16,14 @@ use super::destination::Destination;
 use super::documents;
 use super::logs::{self, Folder};
 use super::progress::Progress;
-use super::report::{check_complete, lines};
+use super::report::{check_complete, describe};
 use super::source::{self, Source, Upload};
 use crate::client::{Client, ClientArgs};
 use crate::commands::handoff;
 #[cfg(feature = "sqlite")]
 use crate::commands::migrate;
 use crate::failure::{self, Failure};
-use crate::output::{OutputArgs, decode, print_error, table};
+use crate::output::{Detail, OutputArgs, decode, print_error, table};
 use crate::project::Project;
 use crate::responses::{ImportConflicts, ImportReport};
 
@@ -72,15 +72,18 @@ pub struct Import {
     client: ClientArgs,
     #[command(flatten)]
     output: OutputArgs,
+    #[command(flatten)]
+    detail: Detail,
 }
 
 pub fn import(args: Import) -> Result<()> {
     let (client, output) = (args.client.public()?, args.output);
+    let detail = args.detail;
     let report = match args.file.clone() {
         Some(path) => import_path(&path, args, &client)?,
         None => import_found(&args, &client)?,
     };
-    output.show(&report, || lines(&report))?;
+    output.show(&report, || describe(&report, detail))?;
     check_complete(&report)
 }
 
@@ -118,7 +121,7 @@ pub(crate) fn offer_import(folder: &Folder, client: &Client) -> Result<()> {
         return Ok(());
     }
     let report = folder.import(client, None, false, &Progress::start())?;
-    crate::output::print(&lines(&report))?;
+    crate::output::print(&describe(&report, Detail::default()))?;
     check_complete(&report)?;
     print_error("They can be searched now. To make a project page of them, run `waggle curate` in each repository.");
     Ok(())

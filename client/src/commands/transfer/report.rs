@@ -4,7 +4,7 @@ use anyhow::Result;
 use serde_json::Value;
 
 use crate::failure::{self, Failure};
-use crate::output::{cell, decode};
+use crate::output::{Detail, cell, decode};
 use crate::responses::{ImportConflicts, ImportReport};
 
 const QUOTED_CHARS_MAX: usize = 120;
@@ -35,7 +35,21 @@ pub fn lines(report: &Value) -> String {
             text.push_str(&format!("{key}: {value}\n"));
         }
     }
-    text += &of_source(report);
+    text + &findings(report)
+}
+
+#[doc(hidden)]
+pub fn describe(report: &Value, detail: Detail) -> String {
+    if detail.is_summary() {
+        super::summary::of(report) + &findings(report)
+    } else {
+        lines(report)
+    }
+}
+
+/// A line for each file or record that needs a look.
+fn findings(report: &Value) -> String {
+    let mut text = of_source(report);
     let ImportConflicts { conflicts } = decode(report).unwrap_or_default();
     // `check_complete` reports a malformed response.
     let report: ImportReport = decode(report).unwrap_or_default();

@@ -1,0 +1,229 @@
+//! What `waggle memory` tells a person at a terminal.
+
+use anyhow::Result;
+use serde_json::Value;
+use waggle_domain::base::handle::Handle;
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::owner::person_of;
+use waggle_domain::base::scope::name_key;
+use waggle_domain::graph::attributes::{Category, MemoryAttributes};
+
+use super::one_line;
+use crate::client::Client;
+use crate::output::{cell, decode, table};
+use crate::responses::Memory;
+
+/// Without its `#`, which a shell would take for the start of a comment.
+pub(crate) fn short_id(id: &str) -> String {
+    match id.parse::<MemoryId>() {
+        Ok(id) => Handle::of(&id.bytes()).to_string().replace('#', ""),
+        Err(_) => id.to_owned(),
+    }
+}
+
+fn day(time: &str) -> String {
+    time.chars().take("2000-01-01".len()).collect()
+}
+
+fn kind(memory: &Memory) -> &str {
+    let attributes = MemoryAttributes::from_tags(&memory.tags);
+    if !memory.source.is_empty() {
+        "document"
+    } else if attributes.is(Category::Rule) {
+        "rule"
+    } else if attributes.is(Category::Trap) {
+        "trap"
+    } else if memory.node_type == "turn" {
+        "conversation"
+    } else {
+        &memory.node_type
+    }
+}
+
+fn project(memory: &Memory) -> &str {
+    if person_of(&memory.project).is_some() {
+        "your personal project"
+    } else if memory.project.is_empty() {
+        "all projects"
+    } else {
+        &memory.project
+    }
+}
+
+fn writer(memory: &Memory) -> String {
+    let mut name = memory.written_by.clone();
+    if name.is_empty() {
+        name.push_str("you");
+    }
+    if !memory.written_as.is_empty() {
+        name += &format!(" ({})", memory.written_as);
+    }
+    if !name.contains(&memory.origin_site) {
+        name += &format!(" at {}", memory.origin_site);
+    }
+    name
+}
+
+/// The gateway's word for who reads a project. Empty if it does not say, as in earlier releases.
+pub(super) fn access(client: &Client, project: &str) -> String {
+    let listed = client.get("/api/me/projects").unwrap_or_default();
+    for entry in listed["projects"].as_array().into_iter().flatten() {
+        if name_key(&cell(&entry["name"])) == name_key(project) {
+            return cell(&entry["access"]);
+        }
+    }
+    String::new()
+}
+
+/// One line, then what the memory replaced and what it may replace.
+pub(super) fn stored(memory: &Memory, access: &str) -> String {
+    let verb = if memory.created { "Stored" } else { "Already stored as" };
+    let mut text = format!("{verb} #{} in {}.", short_id(&memory.id), project(memory));
+    let readers = match (memory.audience.as_str(), access) {
+        ("author", _) => "Only you can read it",
+        ("repository", "restricted") => "Only its members can read it",
+        ("repository", "open" | "read_only") | ("team", _) => "Everybody can read it",
+        _ => &memory.readers,
+    };
+    if !readers.is_empty() {
+        text += &format!(" {readers}.");
+    }
+    text.push('\n');
+    for conflict in memory.conflicts.iter().filter(|conflict| conflict.state == "open") {
+        text += &format!("It conflicts with #{}.\n", short_id(&conflict.with));
+    }
+    for warning in &memory.warnings {
+        text += &format!("warning: {warning}\n");
+    }
+    for id in &memory.superseded {
+        text += &format!(
+            "It replaces #{}. `waggle page restore {id}` brings that back.\n",
+            short_id(id)
+        );
+    }
+    let mut rows = Vec::new();
+    for line in &memory.nearest {
+        let state = match line.project.as_str() {
+            _ if line.retired => "retired",
+            "" => "current",
+            _ => "current, with --project .all",
+        };
+        rows.push(vec![
+            short_id(&line.id),
+            line.age.clone(),
+            state.to_owned(),
+            one_line(&line.content),
+        ]);
+    }
+    if !rows.is_empty() {
+        text += "\nIf it replaces or repeats one of these, add it again with --supersedes ID:\n";
+        text += &table(&["ID", "AGE", "STATE", "TEXT"], &rows);
+    }
+    text
+}
+
+pub(super) fn hits(memories: &[Memory]) -> String {
+    let mut rows = Vec::new();
+    for memory in memories {
+        let mut text = one_line(&memory.content);
+        if !matches!(memory.state.as_str(), "" | "current") {
+            text = format!("[{}] {text}", memory.state);
+        }
+        rows.push(vec![
+            short_id(&memory.id),
+            kind(memory).to_owned(),
+            project(memory).to_owned(),
+            writer(memory),
+            day(&memory.updated_at),
+            text,
+        ]);
+    }
+    table(&["ID", "KIND", "PROJECT", "BY", "UPDATED", "TEXT"], &rows)
+}
+
+/// Every text in the pages of a history, since people read it to decide on an erasure. `whole` is the memory, if those cut it.
+pub(super) fn history(pages: &[Value], whole: &Value) -> Result<String> {
+    let node = match pages.first() {
+        Some(first) if whole.is_null() => &first["node"],
+        _ => whole,
+    };
+    let memory: Memory = decode(node)?;
+    let id = short_id(&memory.id);
+    if memory.deleted {
+        return Ok(format!("#{id} is deleted.\n"));
+    }
+    let mut text = format!(
+        "#{id}: {} in {}, by {}, {}. It is {}.\n\n{}\n\n",
+        kind(&memory),
+        project(&memory),
+        writer(&memory),
+        day(&memory.updated_at),
+        memory.state,
+        memory.content
+    );
+    let mut shown = vec![memory.content.clone()];
+    let mut add = |name: &str, value: &Value| {
+        let words = cell(value);
+        if !value.is_null()
+            && shown
+                .iter()
+                .all(|earlier| !earlier.starts_with(words.trim_end_matches('…')))
+        {
+            text += &format!("{name}: {}\n", words.replace('\n', "\n  "));
+            shown.push(words);
+        }
+    };
+    for (name, field) in [
+        ("Title", "label"),
+        ("Tags", "tags"),
+        ("Origin", "source_prompt"),
+        ("Metadata", "metadata"),
+        ("Valid until", "valid_to"),
+    ] {
+        add(name, &node[field]);
+    }
+    for page in pages.iter().chain([whole]) {
+        let listed = |name: &str| page[name].as_array().into_iter().flatten();
+        for alias in listed("aliases") {
+            add("Also worded", &alias["text"]);
+        }
+        for version in listed("versions") {
+            for field in ["content", "label", "tags", "reason"] {
+                add(&format!("Version {}, {field}", version["version"]), &version[field]);
+            }
+        }
+        for evidence in listed("evidence_records") {
+            add(
+                &format!("Said on {}", day(&cell(&evidence["observed_at"]))),
+                &evidence["source_text"],
+            );
+        }
+    }
+    if !memory.superseded_by.is_empty() {
+        text += &format!("Replaced by: #{}\n", short_id(&memory.superseded_by));
+    }
+    Ok(format!("{text}Full ID: {}\n", memory.id))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_stored_memory_names_its_readers_and_conflicts() {
+        let conflicts = json!([{"with": "b", "state": "open"}, {"with": "c", "state": "resolved"}]);
+        let mut response = json!({"id": "a", "project": "hr", "audience": "repository", "readers": "It is shared"});
+        assert_eq!(
+            stored(&decode(&response).unwrap(), ""),
+            "Already stored as #a in hr. It is shared.\n"
+        );
+        response["created"] = json!(true);
+        response["conflicts"] = conflicts;
+        assert_eq!(
+            stored(&decode(&response).unwrap(), "restricted"),
+            "Stored #a in hr. Only its members can read it.\nIt conflicts with #b.\n"
+        );
+    }
+}
