@@ -39,7 +39,8 @@ test("denying, signing out and ending the grant each leave the tab signed out", 
     await signInAtGateway(page, studio, api.key);
     await page.waitForLoadState("networkidle");
     for (const { id } of await grantsOf(api)) await api.call("DELETE", `/api/me/grants/${id}`);
-    await openPage(page, "Trash");
+    // A late request may have signed the tab out already, and taken the sidebar away.
+    await page.goto(`${api.url}/studio/#page=trash`);
     await expect(page.getByRole("alert")).toContainText("expired or was revoked");
 });
 
