@@ -99,3 +99,17 @@ async fn the_briefing_names_its_caller_and_a_default_project_points_to_the_other
     }
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn members_learn_of_a_project_before_its_first_note() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let dev = Dev::start(folder.path())?;
+    let operator = Caller::operator(&dev)?;
+    let ben = operator.issue("Ben", json!({"scopes": ALL})).await?;
+    let cara = operator.issue("Cara", json!({})).await?;
+    ben.set_members(json!({"name": "Salaries", "members": ["Cara"]}))
+        .await?;
+    assert_eq!(cara.get("/api/me/projects").await?["projects"][0]["name"], "Salaries");
+    assert_eq!(ben.get("/api/me/projects").await?["projects"], json!([]));
+    Ok(())
+}

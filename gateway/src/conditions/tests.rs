@@ -311,7 +311,9 @@ fn every_condition_has_one_alert_and_a_remedy_in_the_manual() {
         } else {
             "WaggleCondition"
         };
-        let is_excluded = rule(general).unwrap().split(['"', '|']).any(|word| word == *name);
+        let exclusions = rule(general).unwrap().split("name!~\"").nth(1).unwrap();
+        let exclusions = exclusions.split_once('"').unwrap().0;
+        let is_excluded = exclusions.split('|').any(|word| word == *name);
         assert_eq!(is_excluded, alert != general, "{name}");
     }
 }

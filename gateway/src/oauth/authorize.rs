@@ -108,6 +108,7 @@ pub(super) fn terms(exchange: &Exchange<'_>, client: Client, redirect_uri: &str)
         issuer: exchange.issuer.clone(),
         path: path.to_owned(),
         secret_digest: client.secret_digest,
+        browser: None,
     })
 }
 
@@ -231,7 +232,11 @@ pub(super) async fn finish(exchange: &Exchange<'_>, pending: &Pending, subject: 
     } else {
         CODE_LIFETIME
     };
-    let created = grants::create(exchange.app, pending.terms.clone(), subject, 0, lifetime).await;
+    let mut terms = pending.terms.clone();
+    if terms.is_studio() {
+        terms.browser = exchange.session.lock().take();
+    }
+    let created = grants::create(exchange.app, terms, subject, 0, lifetime).await;
     let name = created.map_err(|fault| pending.refuse(fault.into()))?;
     clients::note_use(exchange, &pending.terms.client_id).await?;
     match &pending.user_code {

@@ -29,6 +29,8 @@ pub(super) struct Exchange<'a> {
     pub(super) parts: Parts,
     pub(super) parameters: BTreeMap<String, String>,
     pub(super) cookies: Mutex<Vec<String>>,
+    /// The grant of the browser, once this request has proved it.
+    pub(super) session: Mutex<Option<String>>,
 }
 
 /// An empty parameter counts as absent, and only `resource` may be repeated (RFC 6749, section 3.1; RFC 8707).

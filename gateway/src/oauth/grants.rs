@@ -31,6 +31,9 @@ pub(crate) struct Terms {
     /// Set if the client was given a secret.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) secret_digest: Option<String>,
+    /// For Studio, the grant of the browser in which it runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) browser: Option<String>,
 }
 
 impl Terms {

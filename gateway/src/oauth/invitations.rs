@@ -97,6 +97,7 @@ pub(super) async fn session(exchange: &Exchange<'_>) -> Result<Option<(Subject, 
 }
 
 fn set_session(exchange: &Exchange<'_>, name: &str) {
+    *exchange.session.lock() = Some(name.to_owned());
     exchange.set_cookie(
         SESSION_COOKIE,
         &exchange.server.keys.sign(tokens::SESSION, name, 0),

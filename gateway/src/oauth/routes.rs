@@ -116,6 +116,7 @@ async fn serve(
         issuer,
         parts,
         parameters: BTreeMap::new(),
+        session: parking_lot::Mutex::default(),
         cookies: parking_lot::Mutex::default(),
     };
     let outcome = match rate.map_or(Ok(()), |rate| exchange.limit_address(path, rate)) {

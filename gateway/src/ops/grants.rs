@@ -128,6 +128,15 @@ impl Operation for EndGrant {
                 "a client that only reads cannot end a sign-in that may do more",
             ));
         }
+        // A lost device must not keep its open tabs. They go first, so that a failed call can be repeated.
+        for tab in all
+            .iter()
+            .filter(|one| one.value.terms.browser.as_ref() == Some(&grant.name))
+        {
+            if cx.caller.identity.grant.as_deref() != Some(&tab.name) {
+                tab.end(cx.app, &cx.caller.principal, "grant.ended").await?;
+            }
+        }
         grant.end(cx.app, &cx.caller.principal, "grant.ended").await?;
         Ok(EndedGrant { id: self.id.0 }.into())
     }

@@ -108,6 +108,13 @@ test("a signed-in browser approves a phone", async ({ page, otherDevice: phone, 
     await expectNoSidewaysScroll(phone);
     await openPage(phone, "Sign-ins");
     await expect(button(phone, "End A browser that you added")).toBeVisible();
+
+    await page.goto(`${dev.url}/studio/#page=sign-ins`);
+    await button(page, "End A browser that you added").click();
+    await button(page, "End sign-in").click();
+    await expect(button(page, "End A browser that you added")).toHaveCount(0);
+    await phone.reload();
+    await expect(button(phone, "Continue with Waggle sign-in")).toBeVisible();
 });
 
 test("About me shows what the assistant is told, and deletes it", async ({ page, api }) => {

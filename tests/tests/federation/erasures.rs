@@ -57,9 +57,8 @@ async fn after_unshare_an_erasure_takes_only_our_own_words_and_a_deletion_stays_
     for kept in ["Lyon", "at dawn", "canteen", "Badges are blue"] {
         assert!(left.contains(kept), "{kept}: {left}");
     }
-    // The ordinary deletion, and the erasure of the peer's own memory.
-    reports(&a, "b", "skipped_deletions", json!(2)).await?;
     a.run("share b other").await?;
+    // The ordinary deletion, and the erasure of the peer's own memory.
     reports(&a, "b", "skipped_deletions", json!(2)).await?;
     one.stop().and(two.stop())
 }

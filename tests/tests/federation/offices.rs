@@ -26,7 +26,7 @@ async fn projects_arrive_with_their_present_access_and_those_in_use_stay_shared(
     let invited = paris.run("invite tokyo --as paris --team").await?;
     operator.run("project members hr --add Ana").await?;
     operator
-        .run("project members github.com/acme/rules --add Ana --everybody-reads")
+        .run("project add github.com/acme/rules --members Ana --everybody-reads")
         .await?;
     tokyo.store("canteen", "Lunch is at noon").await?;
 
@@ -45,7 +45,14 @@ async fn projects_arrive_with_their_present_access_and_those_in_use_stay_shared(
         let mut found = Vec::from_iter(projects.map(|one| format!("{} {}", text(one, "/name"), one["may_write"])));
         found.sort();
         ensure!(
-            found == ["canteen true", "sales true", "wiki false", "wiki/drafts true"],
+            found
+                == [
+                    "canteen true",
+                    "github.com/acme/rules false",
+                    "sales true",
+                    "wiki false",
+                    "wiki/drafts true"
+                ],
             "{listed}"
         );
         Ok(())

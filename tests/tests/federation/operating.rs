@@ -87,6 +87,7 @@ async fn a_site_that_tidies_up_costs_the_owner_nothing() -> Result<()> {
 async fn refusals_differences_and_skipped_deletions_are_reported() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let ([a, b], [one, two]) = pair(folder.path()).await?;
+    let erased = a.store("team", "The safe is in the cellar").await?;
     let doomed = a.store("team", "The account number is 4417").await?;
     b.holds("4417", true).await?;
     let policy = folder.path().join("policy.toml");
@@ -111,8 +112,12 @@ async fn refusals_differences_and_skipped_deletions_are_reported() -> Result<()>
     reports(&a, "b", "refused_by_peer", json!(0)).await?;
 
     b.run("share a team --direction send").await?;
-    let id = doomed.as_str().context("an id")?;
+    reports(&a, "b", "inbound", json!(["*", "team"])).await?;
+    // Only the erasure crosses in spite of the rules.
+    a.tool("delete_node", json!({"node_id": doomed})).await?;
+    let id = erased.as_str().context("an id")?;
     operate(&one, &["erase", "--tenant-id", "dev", "--memory", id])?;
+    b.holds("cellar", false).await?;
     reports(&a, "b", "skipped_deletions", json!(1)).await?;
     assert!(operate(&one, &["erase", "--tenant-id", "dev", "--status"])?.contains("Peer b has not confirmed"));
     b.run("unshare a team").await?;

@@ -14,9 +14,11 @@ const REPOSITORY: &str = "h.org/sea/port";
 const CUSTOMER: &str = "shop/users/alice";
 const DEFAULT_PROJECT: &str = "/mcp/agent?project=";
 const DOCUMENTS: &str = "POST /api/graph/import?format=vault&documents=true&folder=wiki";
+const SOURCE: &str = "POST /api/sources/import";
 
 /// The operations that store new text, each with an MCP endpoint or its REST route.
-const WRITES: [(&str, &str); 16] = [
+const WRITES: [(&str, &str); 17] = [
+    ("import_pages", SOURCE),
     ("store_node", DEFAULT_PROJECT),
     ("import_file", DOCUMENTS),
     ("store_node", "/mcp"),
@@ -38,7 +40,7 @@ const WRITES: [(&str, &str); 16] = [
 const OTHER_WRITES: &str = "canonicalize_node clear_all clear_project clear_session delete_node resolve_conflict store_edge \
     update_node split_alias update_edge delete_edge upload convert_file sweep_transcripts delete_transcript undo_curation \
     decide_approval restore_trash empty_trash erase_conversation claim_key add_person update_person remove_person delete_user \
-    erase_user change_scope";
+    erase_user change_scope remove_pages";
 /// A coding agent reads these, unless a service's key calls them.
 const BRIEFINGS: [&str; 4] = ["get_page", "recall_for_prompt", "show_recalled", "prime_context"];
 
@@ -106,6 +108,11 @@ async fn write(
                     &json!({format!("{secret}.md"): said}),
                 )
                 .await;
+        }
+        "import_pages" => {
+            let files = json!([{"path": format!("{secret}.md"), "text": said}]);
+            let import = json!({"project": project, "source": "wiki", "files": files});
+            return writer.at(world, operation, route, &import).await;
         }
         "store_node" => json!({"label": said, "content": said, "node_type": "decision"}),
         "observe_conversation" => json!({"user_message": said, "assistant_response": "Understood."}),
@@ -219,7 +226,7 @@ async fn every_write_reaches_its_audience_and_nobody_else() -> Result<()> {
             for way in WRITES
                 .into_iter()
                 .filter(|way| (way.0, *project) != ("import_markdown_vault", ".personal"))
-                .filter(|way| !project.is_empty() || ![DEFAULT_PROJECT, DOCUMENTS].contains(&way.1))
+                .filter(|way| !project.is_empty() || ![DEFAULT_PROJECT, DOCUMENTS, SOURCE].contains(&way.1))
             {
                 let secret = format!("secret{word}{}x", stored.len() + faults.len());
                 let (is_stored, reply) = write(&world, [member, &elsewhere], way, place, &secret).await?;

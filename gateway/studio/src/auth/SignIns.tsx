@@ -28,7 +28,7 @@ function AddDevice({ onClose }: { onClose: () => void }) {
         <FormDialog title="Add a device" submit="Continue" onSubmit={approve} onClose={onClose}>
             <p>
                 On your phone or other computer, open this address. Choose Continue with Waggle sign-in, and then Get a
-                code.
+                code. If your company signs in with work accounts, use yours there, and you need no code.
             </p>
             <Copyable text={new URL("studio/", BASE).href} />
             <TextField
@@ -99,7 +99,10 @@ export function SignIns({ signOut }: { signOut: () => void }) {
                     </p>
                     {ending.current && <p>This tab uses it, so you will be signed out.</p>}
                     {!ending.client_id && (
-                        <p>That browser then needs another device’s approval or a new invitation to sign in.</p>
+                        <p>
+                            That browser then needs another device’s approval or a new invitation to sign in. Apps that
+                            it has allowed stay in this list until you end them.
+                        </p>
                     )}
                 </FormDialog>
             )}

@@ -2,7 +2,7 @@ import { Fragment } from "preact";
 import { useCallback, useState } from "preact/hooks";
 import { hasStatus } from "../api/client.ts";
 import { Part, ShowAll, type Preview } from "../browse/Part.tsx";
-import { deleteConversation, deleteTurn, EFFECTS } from "../inspector/DeleteTurns.tsx";
+import { deleteConversation, deleteTurn, EFFECTS, SitesNote } from "../inspector/DeleteTurns.tsx";
 import { AuthorFilter } from "../people/AuthorFilter.tsx";
 import { isEndUser, partsOf, useMayWrite } from "../project/names.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
@@ -147,6 +147,7 @@ function Row({ chat, page }: { chat: Chat; page: string }) {
                             ? EFFECTS.conversation
                             : "Its messages are deleted. Notes that came from it stay until you delete them under Notes."}
                     </p>
+                    {chat.session && <SitesNote project={chat.project} session={chat.session} />}
                     <UndoNote projects={[chat.project]} />
                 </FormDialog>
             )}

@@ -2,7 +2,7 @@ import { useCallback, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Turn } from "../api/types.ts";
 import { Lines } from "../context/Lines.tsx";
 import { loadRecalled, recalledIn } from "../context/load.ts";
-import { deleteConversation, deleteTurn, EFFECTS } from "../inspector/DeleteTurns.tsx";
+import { deleteConversation, deleteTurn, EFFECTS, SitesNote } from "../inspector/DeleteTurns.tsx";
 import { AddLine } from "../project/AddLine.tsx";
 import { useMayWrite } from "../project/names.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
@@ -102,6 +102,7 @@ function Reader({ project, session, start, back }: Props) {
                                 {deleting === "conversation" ? title : shorten(deleting.text ?? "", 200)}
                             </p>
                             <p>{EFFECTS[what]}</p>
+                            {deleting === "conversation" && <SitesNote project={project} session={session} />}
                             <UndoNote projects={[project]} />
                         </FormDialog>
                     )}

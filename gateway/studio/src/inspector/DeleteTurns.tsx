@@ -1,7 +1,8 @@
-import { useState } from "preact/hooks";
+import { useCallback, useState } from "preact/hooks";
 import { request, turnPath } from "../api/client.ts";
 import type { Turn } from "../api/types.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
+import { useLoad } from "../ui/async.ts";
 import { ErrorNotice } from "../ui/states.tsx";
 import { useWrite } from "../ui/write.ts";
 import { useWorkspace } from "../workspace.ts";
@@ -25,6 +26,16 @@ export async function deleteConversation(project: string | undefined, session_id
         );
     }
     await clear({ confirm: true });
+}
+
+/** Names the other sites that would lose what they wrote in a conversation. */
+export function SitesNote({ project, session }: { project: string | undefined; session: string | undefined }) {
+    const preview = useCallback(() => {
+        const body = { project, session_id: session, dry_run: true };
+        return request<{ warning?: string }>("POST", "api/tools/clear_session", { body });
+    }, [project, session]);
+    const warning = useLoad(preview).data?.warning;
+    return warning ? <p role="alert">{warning}.</p> : null;
 }
 
 interface Props {
@@ -59,6 +70,7 @@ export function DeleteTurns({ turn: { transcript_id, project, session_id }, onDo
     return (
         <div class="stack">
             <p role="alert">{EFFECTS[choice]}</p>
+            {choice === "conversation" && <SitesNote project={project} session={session_id} />}
             <UndoNote projects={[project]} />
             <ErrorNotice error={action.error} />
             <div class="row end">

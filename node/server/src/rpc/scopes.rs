@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
+use waggle_domain::governance::members::Projects;
 use waggle_domain::governance::permissions::{Permissions, Right};
 use waggle_domain::governance::repositories::{Repositories, is_shared_name};
 use waggle_domain::graph::episode::CODING_CLIENTS;
@@ -217,7 +218,13 @@ fn directory(rows: TenantRows<'_>, view: Option<&Permissions>, for_write: bool) 
     let list = Repositories::of(&rows.policies());
     let right = if for_write { Right::Write } else { Right::Read };
     let mut projects = Vec::new();
-    for entry in list.shared.iter().flatten() {
+    let mut entries = list.shared.clone().unwrap_or_default();
+    // A project with members is there before its first note, also where no list names it.
+    for (_, entry) in Projects::of(&rows.policy()).entries() {
+        let name = list.resolve(&entry.name);
+        entries.extend(list.admits(name).then(|| name.to_owned()));
+    }
+    for entry in &entries {
         if rows.permissions().is_none_or(|view| view.allows_project(right, entry)) {
             projects.push(rows.project(entry).map_or_else(
                 || ProjectInfo {
