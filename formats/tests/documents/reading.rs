@@ -27,6 +27,13 @@ fn every_part_of_a_table_has_its_header_and_no_row_is_lost() {
 }
 
 #[test]
+fn the_rest_of_a_long_row_stays_in_its_column() {
+    let header = "| Role | Duties |\n|---|---|\n";
+    let parts = sections("a.md", &format!("{header}| Lead | {}|\n", "plans ".repeat(250)));
+    assert!(parts[1].starts_with(&format!("a.md\n{header}| | plans")), "{parts:?}");
+}
+
+#[test]
 fn code_keeps_its_lines_its_comments_and_its_fences() {
     let lines = Vec::from_iter((0..80).map(|number| format!("  # step {number} <!-- kept -->")));
     let parts = sections("a.md", &format!("```sh\n{}\n```\n", lines.join("\n")));

@@ -32,7 +32,7 @@ fn kind(memory: &Memory) -> &str {
     } else if attributes.is(Category::Rule) {
         "rule"
     } else if attributes.is(Category::Trap) {
-        "trap"
+        Category::Trap.tag()
     } else if memory.node_type == "turn" {
         "conversation"
     } else {

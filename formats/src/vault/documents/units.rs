@@ -150,13 +150,13 @@ impl Units {
                 text.push_str(if block.is_attached { "\n" } else { "\n\n" });
             }
             let mut lines = Vec::new();
-            lines.extend(block.frame.as_ref().map(|frame| frame.before.as_str()));
+            lines.extend(block.frame.as_ref().map(|frame| frame.before.clone()));
             // A unit that is withheld leaves a gap.
             for stretch in own.chunk_by(|a, b| a + 1 == *b) {
                 let range = self.all[stretch[0]].range.start..self.all[stretch[stretch.len() - 1]].range.end;
-                lines.extend(block.text.get(range));
+                lines.push(passed_cells(block, range.start) + block.text.get(range).unwrap_or_default());
             }
-            lines.extend(block.frame.as_ref().map(|frame| frame.after.as_str()));
+            lines.extend(block.frame.as_ref().map(|frame| frame.after.clone()));
             lines.retain(|line| !line.is_empty());
             text.push_str(&lines.join("\n"));
         }
@@ -216,6 +216,17 @@ impl Units {
         };
         (fitting / 2 + 1..=fitting).rev().find(starts_line).unwrap_or(fitting)
     }
+}
+
+/// Empty cells that keep the rest of a divided row under its own columns.
+fn passed_cells(block: &Block, start: usize) -> String {
+    let Some(frame) = block.frame.as_ref().filter(|frame| frame.before.starts_with('|')) else {
+        return String::new();
+    };
+    let before = block.text.get(..start).unwrap_or_default();
+    let row = before.rsplit('\n').next().unwrap_or_default();
+    let passed = row.matches('|').count() - row.matches("\\|").count();
+    "| ".repeat(passed.min(frame.before.matches('|').count()))
 }
 
 fn frame_bytes(block: &Block) -> usize {
