@@ -5,7 +5,16 @@ import time
 import urllib.request
 
 import yaml
-from support import DEPLOY, WAGGLE, Case, clean_environment, free_address, launcher, run, until
+from support import (
+    DEPLOY,
+    WAGGLE,
+    Case,
+    clean_environment,
+    free_address,
+    launcher,
+    run,
+    until,
+)
 
 PROCESSES = ("node-1", "node-2", "node-3", "gateway-1")
 # A rule's minute, in seconds. The rules keep their order, on which their inhibitions rest.

@@ -16,6 +16,7 @@ STAND_INS = {
     "rustc": 'if [ "$1" = -vV ]; then echo "host: test"; else echo "rustc 9.0.0"; fi',
     "sudo": 'echo "sudo $*" >> "$HOME/calls"; [ "$1" != -n ]',
     **dict.fromkeys(["cargo", "c++", "make", "apt-get", "xcode-select", "python3", "npm", "curl", "shellcheck"], ""),
+    **dict.fromkeys(["pandoc", "pdftotext"], ""),
 }
 
 

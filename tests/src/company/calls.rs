@@ -159,7 +159,8 @@ pub(super) const EXEMPT: &[(&str, &str)] = &[
       POST /api/admin/sites/{peer}/drop, POST /api/admin/sites/{peer}/evict, POST /api/admin/sites/{peer}/invite, \
       POST /api/admin/sites/{peer}/names, POST /api/admin/sites/{peer}/pause, POST /api/admin/sites/{peer}/quarantine, \
       POST /api/admin/sites/{peer}/resume, POST /api/admin/sites/{peer}/retry, POST /api/admin/sites/{peer}/share, \
-      POST /api/admin/sites/{peer}/trust, POST /api/admin/sites/{peer}/unshare, POST /api/admin/sites/{peer}/verify"),
+      POST /api/admin/sites/{peer}/trust, POST /api/admin/sites/{peer}/unshare, POST /api/admin/sites/{peer}/verify, \
+      POST /api/admin/sites/{peer}/transit"),
     ("It is about nodes and shards.",
      "GET /api/admin/cluster, GET /api/admin/cluster/conditions, GET /api/admin/cluster/load, POST /api/admin/cluster/finalize-upgrade, \
       POST /api/admin/cluster/plan, POST /api/admin/join-tokens, GET /api/admin/moves, POST /api/admin/moves, DELETE /api/admin/moves/{id}, \
