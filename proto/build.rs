@@ -89,5 +89,14 @@ fn main() -> io::Result<()> {
             .emit_rerun_if_changed(false)
             .compile_fds(descriptors)?;
     }
-    Ok(())
+    hide_service("document_service")
+}
+
+/// The generator can give an attribute only to the modules of all services in a package.
+fn hide_service(name: &str) -> io::Result<()> {
+    let folder = std::env::var("OUT_DIR").map_err(io::Error::other)?;
+    let file = PathBuf::from(folder).join("waggle.wire.v1.rs");
+    let module = format!("pub mod {name}_");
+    let code = std::fs::read_to_string(&file)?;
+    std::fs::write(file, code.replace(&module, &format!("#[doc(hidden)]\n{module}")))
 }

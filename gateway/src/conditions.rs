@@ -48,8 +48,10 @@ output! {
         message: String,
         remedy: String,
         /// The node at fault, if it is one.
+        #[doc(hidden)]
         node?: String,
         /// The name of the condition of which this one is only a consequence.
+        #[doc(hidden)]
         caused_by?: String,
     }
 }
