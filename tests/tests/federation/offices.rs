@@ -59,7 +59,7 @@ async fn projects_arrive_with_their_present_access_and_those_in_use_stay_shared(
     })
     .await?;
     let (_, reply) = ken.try_store("github.com/acme/rules", "Anything goes").await?;
-    assert!(reply.contains("only its members write"), "{reply}");
+    assert!(reply.contains(r#""project":".personal/"#), "{reply}");
     ken.store("github.com/acme/shop", "The shop opens at nine").await?;
     paris.holds("nine", true).await?;
     one.stop().and(two.stop())
