@@ -23,7 +23,7 @@ pub(crate) struct Memory {
     pub(crate) conflicts: Vec<Conflict>,
     pub(crate) project: String,
     /// Of a document's section.
-    pub(crate) source: String,
+    pub(crate) source_name: String,
     pub(crate) superseded_by: String,
     /// Of a write.
     pub(crate) audience: String,

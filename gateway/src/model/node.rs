@@ -33,7 +33,7 @@ output! {
         updated_by?: String,
         updated_at: String,
         /// For a section of a document: its source's name, and what its page says of itself, such as "superseded".
-        source?: String,
+        source_name?: String,
         page_status?: String,
         #[serde(flatten)]
         origin: RemoteOrigin,
@@ -164,7 +164,7 @@ impl From<&wire::Memory> for BriefNode {
             conflicts: memory.conflicts.iter().map(Into::into).collect(),
             updated_by: updated_by(memory),
             updated_at: time(memory.updated_at),
-            source: attributes.source().unwrap_or_default().to_owned(),
+            source_name: attributes.source().unwrap_or_default().to_owned(),
             page_status: attributes.page_status().unwrap_or_default().to_owned(),
             origin: RemoteOrigin::new(&memory.origin_site, &memory.author),
             wording: Wording::of_memory(memory),

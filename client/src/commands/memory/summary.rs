@@ -27,7 +27,7 @@ fn day(time: &str) -> String {
 
 fn kind(memory: &Memory) -> &str {
     let attributes = MemoryAttributes::from_tags(&memory.tags);
-    if !memory.source.is_empty() {
+    if !memory.source_name.is_empty() {
         "document"
     } else if attributes.is(Category::Rule) {
         "rule"

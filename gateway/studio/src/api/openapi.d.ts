@@ -5,7 +5,7 @@
 // ef1e9c874617e29e convert_file
 // f4dbfe9df4a03482 create_key
 // 8d4febbe764e425e decide_approval
-// 623d12d2ba2c1774 dedup_candidates
+// 2d208d14826e43c7 dedup_candidates
 // 112671c33b1ead4b empty_trash
 // e331d4380cbd7ed8 end_grant
 // 302958dda7b9883a erase
@@ -14,7 +14,7 @@
 // 3d15bc6345251e67 get_edge
 // 2807cd931c7f28e3 get_me
 // 87545ec2ea3f423b get_node
-// 8073c554b12e0246 get_node_history
+// 358ad352ac2cc919 get_node_history
 // 22ba15a1bb682924 get_page
 // 6da1e767bc3c18a1 get_stats
 // 730b951dacdc2c6a get_team
@@ -27,9 +27,9 @@
 // 82b081c8a62db1c7 list_audit_events
 // 5fddaa0b1b4570ac list_busiest
 // 619e0a00f4dbd700 list_conditions
-// eb00615ed6c3ebd2 list_conflicts
+// 704a51c9a7d70a58 list_conflicts
 // ce3f9751ae396574 list_context_scopes
-// 19949b493c06ed94 list_end_user_notes
+// bd5eae6b1dac304c list_end_user_notes
 // 3a5034e6905748e2 list_grants
 // eda4c48239dd831e list_graph
 // fd874897548aa35e list_keys
@@ -45,20 +45,20 @@
 // bc264428691015da list_trash
 // b928ef2c746dae98 list_turns
 // ea57bc28d5ba0c16 memory_capabilities
-// 70ebbfaf6e86c86b memory_replay
+// b22f89641f865f7f memory_replay
 // 5e3fceb504234426 name_authors
-// 7e9b307cc4182603 prime_context
-// 3ac7a5de8eff92c1 query_graph
+// e86a503f1b432271 prime_context
+// 1ebd7dc5d3addb78 query_graph
 // cbf27528e262029a read_audit_chain
 // 4abe36366adecbab recall_for_prompt
 // c1dd722a900dbf5b remove_person
-// 996224ab9ebe1dcd resolve_conflict
+// c6074cd3c10767fd resolve_conflict
 // 6df75b80bbb1370b restore_trash
 // 09ec2b565b6b03dc set_project_members
 // 4e1d1b15ba1b0d1a show_recalled
 // b802c632faecc61f store_edge
 // bffbb5d424a7b08c store_node
-// 4a57b5a8461cf702 timeline
+// f164eaab9d2ab7ec timeline
 // 733299c1d711e0e7 update_person
 export interface paths {
     "/api/admin/audit-chain": {
@@ -1126,7 +1126,7 @@ export interface components {
             origin_site?: string;
             page_status?: string;
             project?: string;
-            source?: string;
+            source_name?: string;
             state?: string | null;
             submitted_by?: string;
             superseded_by?: string;
@@ -1736,7 +1736,7 @@ export interface components {
             possibly_outdated?: boolean;
             project?: string;
             score?: number | null;
-            source?: string;
+            source_name?: string;
             state?: string | null;
             stated_at?: string | null;
             submitted_by?: string;

@@ -15,7 +15,7 @@ const PAIRS_PER_STEP = 10;
 /** A document repeats itself on purpose, and a merge would take a section from its page. */
 async function loadPairs(project: string) {
     const found = await tool("dedup_candidates", { project, token_budget: PAGE_BUDGET });
-    return { ...found, pairs: found.pairs.filter(({ a, b }) => !a.source && !b.source) };
+    return { ...found, pairs: found.pairs.filter(({ a, b }) => !a.source_name && !b.source_name) };
 }
 
 export function Duplicates() {

@@ -34,7 +34,7 @@ export async function search(project: string, query: string) {
                 {
                     id,
                     memory,
-                    by: memory.source ? "Document" : speakerOf(memory),
+                    by: memory.source_name ? "Document" : speakerOf(memory),
                     at: memory.stated_at ?? memory.updated_at,
                 },
             ];

@@ -51,7 +51,7 @@ export function Result({ group, ...props }: Props & { group: Group }) {
     const [isWhole, setWhole] = useState(false);
     const turn = "turn" in best ? best.turn : undefined;
     const { project } = "turn" in best ? best.turn : best.memory;
-    const section = "memory" in best && best.memory.source ? best.memory : undefined;
+    const section = "memory" in best && best.memory.source_name ? best.memory : undefined;
     const shown = (isWhole ? group : group.slice(0, TURNS_SHOWN)).toSorted((a, b) => indexOf(a) - indexOf(b));
     return (
         <li class="match">
@@ -65,7 +65,7 @@ export function Result({ group, ...props }: Props & { group: Group }) {
                 </span>
                 {turn?.session_id && <a href={href(toTurn(turn))}>Open conversation</a>}
                 {section && (
-                    <a href={href(toDocument(project || EVERYWHERE, section.source ?? "", section.label))}>
+                    <a href={href(toDocument(project || EVERYWHERE, section.source_name ?? "", section.label))}>
                         Open document
                     </a>
                 )}
@@ -94,7 +94,10 @@ function Passage({ match, matcher, onErase }: Props & { match: Match }) {
             {"turn" in match && (
                 <small>{match.turn.role === "user" ? match.by : (ROLES[match.turn.role] ?? "Program")}</small>
             )}
-            <Excerpt text={"memory" in match && match.memory.source ? bodyOf(match.memory) : text} matcher={matcher} />
+            <Excerpt
+                text={"memory" in match && match.memory.source_name ? bodyOf(match.memory) : text}
+                matcher={matcher}
+            />
             {"turn" in match ? (
                 <TurnMenu turn={match.turn} erase={erase} />
             ) : (
@@ -102,7 +105,7 @@ function Passage({ match, matcher, onErase }: Props & { match: Match }) {
                     id={match.id}
                     project={match.memory.project}
                     text={text}
-                    isSection={!!match.memory.source}
+                    isSection={!!match.memory.source_name}
                     more={[erase]}
                 />
             )}
