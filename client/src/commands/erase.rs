@@ -310,7 +310,14 @@ pub(super) fn summary(report: &Value) -> String {
     }
     lines.extend(pending_nodes(report));
     for peer in report["unconfirmed_peers"].as_array().into_iter().flatten() {
-        lines.push(format!("Peer {} has not confirmed the deletions yet.", cell(peer)));
+        if report["peers"].as_array().is_some_and(|peers| peers.contains(peer)) {
+            lines.push(format!("Peer {} has not confirmed the deletions yet.", cell(peer)));
+        } else {
+            lines.push(format!(
+                "The former peer {} has missed this erasure or an earlier one. Ask its operator to repeat it.",
+                cell(peer)
+            ));
+        }
     }
     if let Some(commands) = report["peer_commands"].as_array() {
         for peer in report["peers"].as_array().into_iter().flatten() {

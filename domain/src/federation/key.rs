@@ -127,6 +127,8 @@ pub enum FederationKey {
     FormerName,
     /// This site has erased a record of its own, and the peer may still have it. From format 8.
     OwedErasure(String, RecordKey),
+    /// A hub has deleted another site's record, and may still have to pass that site's erasure on. From format 8.
+    FormerWriter(RecordKey),
 }
 
 impl FederationKey {
@@ -141,6 +143,7 @@ impl FederationKey {
             Self::Reach(key) => [&[7][..], &key.to_bytes()].concat(),
             Self::View(site) => [&[8], site.as_bytes()].concat(),
             Self::FormerName => vec![9],
+            Self::FormerWriter(key) => [&[11][..], &key.to_bytes()].concat(),
             Self::OwedErasure(site, key) => [&[10], site.as_bytes(), &[0], &key.to_bytes()].concat(),
         }
     }
@@ -163,6 +166,7 @@ impl FederationKey {
             (7, key) => Self::Reach(RecordKey::from_bytes(key)?),
             (8, site) => Self::View(text(site)?),
             (9, []) => Self::FormerName,
+            (11, key) => Self::FormerWriter(RecordKey::from_bytes(key)?),
             (10, rest) => {
                 let mut parts = rest.splitn(2, |byte| *byte == 0);
                 Self::OwedErasure(text(parts.next()?)?, RecordKey::from_bytes(parts.next()?)?)

@@ -24,6 +24,8 @@ pub enum FederationRow {
     FormerName(String),
     /// The sites whose words were erased.
     OwedErasure(BTreeSet<String>),
+    /// The site's name.
+    FormerWriter(String),
 }
 
 /// Present once a tenant has shared anything.

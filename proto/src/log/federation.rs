@@ -226,6 +226,7 @@ impl Persisted for FederationRow {
                 stamp: Some(stamp.to_message()),
             }),
             Self::Dependent => Case::Dependent(true),
+            Self::FormerWriter(site) => Case::FormerWriter(site.clone()),
             Self::OwedErasure(writers) => Case::OwedErasure(row::OwedErasure {
                 writers: writers.iter().cloned().collect(),
             }),
@@ -259,6 +260,7 @@ impl Persisted for FederationRow {
             Case::Record(m) => Self::Record(m.sequence, needed("record", m.record)?),
             Case::Feed(m) => Self::Feed(RecordKey::from_message(m.key)?, needed("feed.stamp", m.stamp)?),
             Case::Dependent(_) => Self::Dependent,
+            Case::FormerWriter(site) => Self::FormerWriter(site),
             Case::OwedErasure(m) => Self::OwedErasure(m.writers.into_iter().collect()),
             Case::Peer(m) => Self::Peer(PeerState {
                 checkpoint: needed("peer.checkpoint", m.checkpoint)?,

@@ -250,6 +250,9 @@ pub const NAMED_ROWS: &[(&str, Generator<Row>)] = &[
     ("federation_owed_erasure", |draw| {
         Row::Federation(Box::new(FederationRow::OwedErasure([draw.text()].into())))
     }),
+    ("federation_former_writer", |draw| {
+        Row::Federation(Box::new(FederationRow::FormerWriter(draw.text())))
+    }),
     ("federation_former_name", |draw| {
         Row::Federation(Box::new(FederationRow::FormerName(draw.text())))
     }),

@@ -101,6 +101,47 @@ async fn an_erasure_passes_a_hub_that_has_restricted_the_project() -> Result<()>
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn only_its_writers_erasure_passes_a_second_hub_that_no_longer_shares() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let ([first_hub, writer], [one, two]) = pair(folder.path()).await?;
+    let three = Dev::start(&folder.path().join("c"))?;
+    let four = Dev::start(&folder.path().join("d"))?;
+    let second_hub = Site::of(&three.ready)?;
+    let last = Site::of(&four.ready)?;
+    for (hub, name, next) in [(&first_hub, "c", &second_hub), (&second_hub, "d", &last)] {
+        let invited = hub.run(&format!("invite {name} --share * --transit")).await?;
+        next.run(&format!("accept {} --yes", text(&invited, "/invitation")))
+            .await?;
+    }
+    let kept = writer.store("p", "The ferry leaves at dawn").await?;
+    let erased = writer.store("p", "The door code is zqcode").await?;
+    last.holds("zqcode", true).await?;
+    second_hub.run("unshare d *").await?;
+
+    erase(&one, &format!("--memory {}", text(&kept, ""))).await?;
+    second_hub.holds("ferry", false).await?;
+    erase(&two, &format!("--memory {}", text(&erased, ""))).await?;
+    last.holds("zqcode", false).await?;
+    assert!(last.export().await?.contains("ferry"));
+    one.stop().and(two.stop()).and(three.stop()).and(four.stop())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_erasures_report_names_a_removed_peer_that_had_the_text() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let ([a, b], [one, two]) = pair(folder.path()).await?;
+    let id = a.store("p", "The door code is zqcode").await?;
+    b.holds("zqcode", true).await?;
+    a.delivered_to("b").await?;
+    a.run("remove b").await?;
+    let report = Operator::of(&one)?
+        .run(&format!("erase --memory {}", text(&id, "")))
+        .await?;
+    assert_eq!(report["unconfirmed_peers"], json!(["b"]), "{report}");
+    one.stop().and(two.stop())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_erasure_reaches_a_peer_that_has_silently_stopped_pulling() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let ([a, b], [one, two]) = pair(folder.path()).await?;

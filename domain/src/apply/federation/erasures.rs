@@ -8,7 +8,7 @@ use crate::base::format::FormatVersion;
 use crate::base::id::ErasedId;
 use crate::federation::{FederationKey, PeerView, Record, RecordKey, Shipped, Value};
 use crate::graph::memory::VectorDraft;
-use crate::query::federation::erasures::{erased_writers, is_erasable_by, writing_site};
+use crate::query::federation::erasures::{erased_writers, is_erasable_by, last_writer, writing_site};
 use crate::state::federation_rows::FederationRow;
 use crate::state::tables::TenantKey;
 
@@ -46,8 +46,11 @@ impl Records<'_, '_> {
         let mut stored = Vec::from_iter(erasures.filter_map(|shipped| rows.record(shipped.record.key)));
         stored.retain(|record| match writing_site(rows, record) {
             Some(writer) => writer == peer,
-            // This site has evicted its copy, or that has expired.
-            None => record.erasure_mark().is_some_and(|mark| !rows.is_erased(mark)),
+            // This site has evicted its copy, or that has expired. If it is erased here, the peer may only be echoing that.
+            None => {
+                record.erasure_mark().is_some_and(|mark| !rows.is_erased(mark))
+                    && last_writer(rows, record).is_none_or(|writer| writer == peer)
+            }
         });
         self.owe(&stored, Some(peer));
     }
@@ -62,6 +65,21 @@ impl Records<'_, '_> {
             && self.tx.rows().was_erased(*memory)
         {
             self.owe(std::slice::from_ref(old), None);
+        }
+    }
+
+    /// Called before a record becomes a tombstone, which names no writer. An erasure's digest can only be matched with one.
+    pub(super) fn note_former_writer(&mut self, old: &Record) {
+        if self.tx.format >= FormatVersion::EIGHTH
+            && old.key.item().is_some()
+            && let Some(writer) = old.value().and_then(Value::author_site)
+            && writer != self.state.site
+            && self.tx.rows().known_peers().len() > 1
+        {
+            self.put(
+                FederationKey::FormerWriter(old.key),
+                FederationRow::FormerWriter(writer.to_owned()),
+            );
         }
     }
 
@@ -80,7 +98,7 @@ impl Records<'_, '_> {
                 let rows = self.tx.rows();
                 let mut writers = erased_writers(rows, &peer, record.key);
                 writers.insert(match sender {
-                    Some(sender) => writing_site(rows, record).unwrap_or_else(|| sender.to_owned()),
+                    Some(sender) => last_writer(rows, record).unwrap_or_else(|| sender.to_owned()),
                     None => self.state.site.clone(),
                 });
                 self.put(
@@ -126,5 +144,9 @@ impl Records<'_, '_> {
             self.receive(peer, &shipped);
         }
         self.project();
+        // Otherwise hubs in a ring would pass them round for ever.
+        for key in relayed.iter().chain(keys) {
+            self.tx.delete(TenantKey::Federation(FederationKey::FormerWriter(*key)));
+        }
     }
 }

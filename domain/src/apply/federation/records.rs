@@ -244,6 +244,7 @@ impl<'t, 'a> Records<'t, 'a> {
         self.has_tombstones |= new.is_deleted();
         if let Some(old) = old.as_ref().filter(|_| new.is_deleted()) {
             self.owe_own_evidence(old);
+            self.note_former_writer(old);
         }
         let sequence = self.append_to_feed(key, sequence);
         let (is_deleted, replaced) = (new.is_deleted(), old.filter(|old| old.value() != new.value()));

@@ -17,7 +17,7 @@ use crate::state::tables::typed::TenantRows;
 pub struct Owed {
     /// The feed has brought them.
     pub delivered: Vec<RecordKey>,
-    /// The rules keep them out of the feed.
+    /// The rules keep them out of the feed, or that cannot say who erased them.
     pub stranded: Vec<RecordKey>,
     /// The feed is about to bring them.
     pub waiting: Vec<RecordKey>,
@@ -44,6 +44,7 @@ pub fn owed(rows: TenantRows<'_>, peer: &str, after: Option<RecordKey>) -> Owed 
         .filter(|terms| terms.ours == ours && Some(&terms.theirs) == view.receives.as_ref());
     let feed = terms.map(|terms| Outbound::under(rows, peer, terms));
     let acknowledged = rows.peer_state(peer).acknowledged;
+    let is_only_peer = rows.known_peers().len() == 1;
     let is_full = page.len() == BATCH_RECORDS_MAX;
     for (key, _) in page {
         let FederationKey::OwedErasure(_, key) = key else {
@@ -60,13 +61,26 @@ pub fn owed(rows: TenantRows<'_>, peer: &str, after: Option<RecordKey>) -> Owed 
         };
         if feed.as_ref().and_then(|feed| feed.allowed(record)).is_none() {
             owed.stranded.push(key);
-        } else if sequence <= acknowledged {
+        } else if sequence > acknowledged {
+            owed.waiting.push(key);
+        } else if is_only_peer {
             owed.delivered.push(key);
         } else {
-            owed.waiting.push(key);
+            // A hub passes on only what comes from its writer, which it cannot tell if another site's feed brought it first.
+            owed.stranded.push(key);
         }
     }
     owed
+}
+
+/// The present and the removed peers to which an erasure is owed.
+pub fn owed_peers(rows: TenantRows<'_>) -> BTreeSet<String> {
+    let mut peers = rows.known_peers();
+    peers.retain(|peer| {
+        let [from, to] = [RecordKey::FIRST, RecordKey::LAST].map(|key| FederationKey::OwedErasure(peer.clone(), key));
+        !rows.federation_range(from, to, 1).is_empty()
+    });
+    peers
 }
 
 /// The sites whose words in a record the peer is to erase.
@@ -93,11 +107,25 @@ pub fn writing_site(rows: TenantRows<'_>, record: &Record) -> Option<String> {
     site_of(&author).map(str::to_owned)
 }
 
-/// A peer may erase what it wrote, and what third sites wrote where this site has ever taken that from it.
+/// The same, or for a record that a hub has deleted, the site whose erasure it has yet to pass on.
+pub fn last_writer(rows: TenantRows<'_>, record: &Record) -> Option<String> {
+    let writer = writing_site(rows, record);
+    if writer.is_some() || !record.is_deleted() {
+        return writer;
+    }
+    match rows.federation(FederationKey::FormerWriter(record.key)) {
+        Some(FederationRow::FormerWriter(site)) => Some(site),
+        _ => None,
+    }
+}
+
+/// Whether this site still has words of the record that the peer may erase.
 pub fn is_erasable_by(rows: TenantRows<'_>, record: &Record, peer: &str) -> bool {
-    let Some(writer) = writing_site(rows, record) else {
-        return false;
-    };
+    writing_site(rows, record).is_some_and(|writer| speaks_for(rows, record, peer, &writer))
+}
+
+/// A peer may erase what it wrote, and what third sites wrote where this site has ever taken that from it.
+pub fn speaks_for(rows: TenantRows<'_>, record: &Record, peer: &str, writer: &str) -> bool {
     let earlier = rows
         .peer_view(peer)
         .terms

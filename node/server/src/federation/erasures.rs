@@ -6,7 +6,9 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::federation::{Action, RecordKey};
 use waggle_domain::governance::erasure::{Erasure, Step, Target};
-use waggle_domain::query::federation::erasures::{contributions, erased_writers, is_erasable_by, owed, writing_site};
+use waggle_domain::query::federation::erasures::{
+    contributions, erased_writers, is_erasable_by, last_writer, owed, speaks_for,
+};
 use waggle_domain::state::command::Command;
 use waggle_federation::erasures::{DIGEST_BYTES, digest};
 use waggle_proto::wire::federation::{Erased, Reply};
@@ -71,8 +73,10 @@ impl Feed<'_> {
         let read = self.read(move |_, rows, peer| {
             let digests = BTreeSet::from_iter(page.digests.as_chunks::<DIGEST_BYTES>().0);
             let (mut records, next) = rows.records_after(page.after);
-            records.retain(|record| match writing_site(rows, record) {
-                Some(writer) => digests.contains(&digest(record.key, &writer)) && is_erasable_by(rows, record, peer),
+            records.retain(|record| match last_writer(rows, record) {
+                Some(writer) => {
+                    digests.contains(&digest(record.key, &writer)) && speaks_for(rows, record, peer, &writer)
+                }
                 // Nothing is left here, but other peers may have got it from this site.
                 None => record.is_deleted() && digests.contains(&digest(record.key, peer)),
             });

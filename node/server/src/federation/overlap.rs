@@ -149,6 +149,25 @@ mod tests {
     }
 
     #[test]
+    fn the_command_for_a_missing_rule_has_the_other_sides_transit() {
+        let lacking = Side {
+            name: "tokyo",
+            sharing: sharing(""),
+        };
+        let mut other = Side {
+            name: "paris",
+            sharing: sharing("a"),
+        };
+        for transit in [false, true] {
+            other.sharing.set_transit(transit);
+            assert_eq!(
+                missing(&lacking, &other, &"a".parse().unwrap(), "acme").contains("--transit"),
+                transit
+            );
+        }
+    }
+
+    #[test]
     fn a_link_is_idle_unless_two_rules_meet() {
         for (ours, theirs, outbound, inbound, command) in [
             ("a/*", "a/*", "a/*", "a/*", None),

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use tokio::sync::Notify;
 use tonic::{Request, Response, Status};
 use waggle_domain::base::format::FormatVersion;
+use waggle_domain::query::federation::erasures::owed_peers;
 use waggle_domain::query::federation::feed::Outbound;
 use waggle_proto::wire::erasure_service_server::ErasureService;
 use waggle_proto::wire::{
@@ -97,6 +98,8 @@ impl ErasureService for ErasureCalls {
 async fn status(call: &Call, scrubs: &Scrubs, mut peers: Vec<String>) -> Result<ErasureStatusReply, CallError> {
     let read = call.read(move |_, rows| {
         let row = rows.retention();
+        let mut removed = owed_peers(rows);
+        removed.retain(|peer| !peers.contains(peer));
         // The feed is in order, so a peer has the deletions unless it still needs a record that is as old.
         peers.retain(|peer| {
             let oldest = Outbound::new(rows, peer, None).backlog().oldest;
@@ -104,6 +107,7 @@ async fn status(call: &Call, scrubs: &Scrubs, mut peers: Vec<String>) -> Result<
             row.erased_at
                 .is_some_and(|erased| has_skipped || oldest.is_some_and(|oldest| oldest <= erased))
         });
+        peers.extend(removed);
         Ok((row, peers))
     });
     let (row, unconfirmed_peers) = read.await?;
