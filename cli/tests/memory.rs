@@ -89,6 +89,16 @@ fn a_terminal_gets_sentences_and_a_pipe_the_record() {
         let output = run(home.path(), words);
         assert!(output.status.success(), "{output:?}");
     }
+    for (command, start) in [
+        ("person add Ana", "Added Ana, who is in no group."),
+        ("person edit Ana --groups legal", "Changed Ana, who is in legal."),
+        ("person edit Ana --groups hr --verbose", "ID "),
+        ("person remove Ana", "Removed Ana."),
+        ("project rename sales revenue", "The name \"revenue\" now leads"),
+    ] {
+        let said = at_terminal(&Vec::from_iter(command.split(' ').chain(["--tenant-id", "dev"])));
+        assert!(said.starts_with(start), "{command}: {said}");
+    }
     assert!(at_terminal(&["tenant", "create", "--tenant-id", "a"]).starts_with("The tenant a is ready."));
     assert!(at_terminal(&["tenant", "create", "--tenant-id", "b", "--json"]).starts_with('{'));
 }

@@ -70,7 +70,7 @@ impl Login {
 }
 
 pub fn login(args: &Login) -> Result<()> {
-    let (context, user) = sign_in(args)?;
+    let (context, user, name) = sign_in(args)?;
     if args.admin && !has_ordinary_credential(without_mcp(&context.mcp_url)) {
         // A provider gives one refresh token for each visit. A script would not expect a second.
         if std::io::stderr().is_terminal() {
@@ -96,10 +96,11 @@ pub fn login(args: &Login) -> Result<()> {
                 without_mcp(&context.mcp_url)
             );
         }
+        let shows_name = std::io::stdout().is_terminal() && !name.is_empty();
         format!(
             "Signed in to {} as {}.\nNext: `waggle connect {}`\n",
             context.tenant,
-            user.author,
+            if shows_name { &name } else { &user.author },
             without_mcp(&context.mcp_url)
         )
     })
@@ -137,8 +138,8 @@ fn default_url() -> Option<String> {
         .find_map(|name| Some(Context::load(name).ok()??.mcp_url))
 }
 
-/// Signs in, and saves the tokens and the context.
-pub(crate) fn sign_in(args: &Login) -> Result<(Context, Capabilities)> {
+/// Signs in, and saves the tokens and the context. Also returns the person's name, if they have one.
+pub(crate) fn sign_in(args: &Login) -> Result<(Context, Capabilities, String)> {
     let url = args
         .url
         .clone()
@@ -213,7 +214,7 @@ pub(crate) fn sign_in(args: &Login) -> Result<(Context, Capabilities)> {
     if sign_in.refresh_token.is_none() {
         print_error("warning: the provider issued no refresh token, so this sign-in ends when its token expires");
     }
-    Ok((context, user))
+    Ok((context, user, me.person.name))
 }
 
 /// Asks the gateway, which also shows whether it accepts the token.

@@ -2,7 +2,7 @@
 
 use crate::client::{Client, ClientArgs, variable_text};
 use crate::failure::{self, Failure};
-use crate::output::{OutputArgs, decode, row, table};
+use crate::output::{Detail, OutputArgs, decode, row, table};
 use anyhow::Result;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -124,6 +124,8 @@ pub struct Add {
     details: Details,
     #[command(flatten)]
     common: Common,
+    #[command(flatten)]
+    detail: Detail,
 }
 
 #[derive(clap::Args)]
@@ -140,6 +142,8 @@ pub struct Edit {
     details: Details,
     #[command(flatten)]
     common: Common,
+    #[command(flatten)]
+    detail: Detail,
 }
 
 #[derive(clap::Args)]
@@ -159,6 +163,8 @@ pub struct Remove {
     erase: bool,
     #[command(flatten)]
     common: Common,
+    #[command(flatten)]
+    detail: Detail,
 }
 
 #[derive(clap::Args)]
@@ -275,8 +281,9 @@ pub fn run(verb: &Verb) -> Result<()> {
         Verb::Remove(remove) => client.delete(&path_of(&remove.person)?)?,
     };
     let people: [Person; 1] = [decode(&response)?];
+    let said = summary(verb, &people[0]).unwrap_or_else(|| people_table(&people));
     let Verb::Remove(Remove { erase: true, .. }) = verb else {
-        return common.output.show(&response, || people_table(&people));
+        return common.output.show(&response, || said);
     };
     let mut report = super::erase::person(&client, tenant, &people[0])?;
     response["erasure"] = report.clone();
@@ -284,8 +291,40 @@ pub fn run(verb: &Verb) -> Result<()> {
     report["nothing_matched"] = json!(false);
     common
         .output
-        .show(&response, || people_table(&people) + &super::erase::summary(&report))?;
+        .show(&response, || said + &super::erase::summary(&report))?;
     super::erase::check(&report)
+}
+
+/// What happened to a person, if a terminal is to be told.
+fn summary(verb: &Verb, person: &Person) -> Option<String> {
+    let name = &person.name;
+    let groups = match person.groups.as_slice() {
+        [] => "no group".to_owned(),
+        groups => groups.join(", "),
+    };
+    Some(match verb {
+        Verb::Add(add) if add.detail.is_summary() && add.service => {
+            format!(
+                "Added the service {name}. `waggle key create --person {}` gives it a key.\n",
+                person.id
+            )
+        }
+        Verb::Add(add) if add.detail.is_summary() => {
+            format!(
+                "Added {name}, who is in {groups}. `waggle person invite --again {}` lets them sign in.\n",
+                person.id
+            )
+        }
+        Verb::Edit(edit) if edit.detail.is_summary() && edit.readmit => {
+            format!("Readmitted {name}, who is in {groups}. Their revoked keys stay revoked.\n")
+        }
+        Verb::Edit(edit) if edit.detail.is_summary() => format!("Changed {name}, who is in {groups}.\n"),
+        Verb::Remove(remove) if remove.detail.is_summary() => {
+            let kept = if remove.erase { "" } else { " What they wrote stays." };
+            format!("Removed {name}. Their keys and sign-ins end within 5 s.{kept}\n")
+        }
+        _ => return None,
+    })
 }
 
 fn list(client: &Client, tenant: &str) -> Result<(Value, Vec<Person>)> {

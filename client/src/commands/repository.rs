@@ -10,7 +10,7 @@ use super::person::Common;
 use super::project::listing;
 use crate::client::Client;
 use crate::failure::{self, Failure};
-use crate::output::{decode, print_error, table};
+use crate::output::{Detail, decode, print_error, table};
 
 #[derive(clap::Subcommand)]
 #[non_exhaustive]
@@ -46,6 +46,8 @@ pub struct Rename {
     new: String,
     #[command(flatten)]
     common: Common,
+    #[command(flatten)]
+    detail: Detail,
 }
 
 #[derive(clap::Args)]
@@ -57,6 +59,8 @@ pub struct Describe {
     description: String,
     #[command(flatten)]
     common: Common,
+    #[command(flatten)]
+    detail: Detail,
 }
 
 #[derive(Deserialize)]
@@ -163,7 +167,25 @@ pub fn run(verb: &Verb) -> Result<()> {
 pub(super) fn change_and_show(common: &Common, change: &Change<'_>) -> Result<()> {
     let (client, tenant) = common.connect()?;
     let (response, text) = change_list(&client, tenant, change)?;
-    common.output.show(&response, || text)
+    common.output.show(&response, || match change {
+        Change::Rename(Rename { old, new, detail, .. }) if detail.is_summary() => {
+            format!("The name {new:?} now leads to the project {old:?}. Both names work.\n")
+        }
+        Change::Describe(Describe {
+            name,
+            description,
+            detail,
+            ..
+        }) if detail.is_summary() => {
+            let verb = if description.trim().is_empty() {
+                "Removed"
+            } else {
+                "Stored"
+            };
+            format!("{verb} the description of {name:?}.\n")
+        }
+        _ => text,
+    })
 }
 
 /// Returns the tenant's settings with its projects, for programs and for people.

@@ -114,7 +114,7 @@ fn credential(args: &Connect, endpoint: &str) -> Result<PathBuf> {
             Err(_) => {}
         }
     }
-    let (context, _) = login::sign_in(&Login::at(endpoint, args.client.ca_file(), args.device, args.output))?;
+    let (context, ..) = login::sign_in(&Login::at(endpoint, args.client.ca_file(), args.device, args.output))?;
     print_error(&format!("Signed in to {}.", context.tenant));
     Ok(context.key_file)
 }

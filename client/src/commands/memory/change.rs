@@ -56,9 +56,12 @@ pub(crate) fn edit(args: &Edit) -> Result<()> {
         let path = format!("/api/graph/nodes/{}/scope", percent(args.id.trim_start_matches('#')));
         let moved = client.post(&path, &json!({"project": project}))?;
         let [id, readers, note] = ["id", "readers", "scope_note"].map(|field| cell(&moved[field]));
-        return args
-            .output
-            .show(&moved, || format!("It is now {id}: {note}.\n{readers}.\n"));
+        return args.output.show(&moved, || {
+            if args.detail.is_summary() {
+                return format!("Moved it, and it is now #{}: {note}.\n{readers}.\n", short_id(&id));
+            }
+            format!("It is now {id}: {note}.\n{readers}.\n")
+        });
     }
     let mut arguments =
         json!({"node_id": args.id, "content": args.content, "label": args.label, "valid_to": args.valid_to});
