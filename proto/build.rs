@@ -56,6 +56,7 @@ fn main() -> io::Result<()> {
             "Federation.Erased",
             "Federation.Obstacle",
             "Forgotten",
+            "SectionDeparture",
             "ImportPagesReply",
             "ImportPagesRequest",
             "ListSourcesReply",

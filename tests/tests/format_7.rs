@@ -2,6 +2,7 @@
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
+use waggle_tests::operator::Operator;
 use waggle_tests::server::Dev;
 use waggle_tests::site::Site;
 
@@ -98,12 +99,15 @@ async fn an_earlier_moment_keeps_the_later_erasure() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn importing_the_released_folder_again_keeps_the_deletion_and_the_edit() -> Result<()> {
+async fn importing_the_released_folder_again_keeps_a_deletion_an_edit_and_an_erasure() -> Result<()> {
     // The fixture's folder had another path, so only a source finds its pages again.
-    for (folder, source) in [("wiki", "--source wiki"), ("copy", "--source wiki")] {
+    for (folder, erases) in [("wiki", false), ("copy", true)] {
         let fixture = Fixture::unpack("format-7")?;
         let dev = fixture.start("data")?;
         let admin = fixture.person(&dev, "admin_key")?;
+        if erases {
+            Operator::of(&dev)?.run("erase --pattern 25.days").await?;
+        }
         let home = fixture.folder.path();
         let page = std::fs::read_to_string(home.join("wiki/hr/leave.md"))?;
         let grown = page.replace("A sabbatical", "Ask early.\n\nA sabbatical");
@@ -112,7 +116,7 @@ async fn importing_the_released_folder_again_keeps_the_deletion_and_the_edit() -
             std::fs::write(home.join(folder).join("hr/leave.md"), text)?;
             let done = tokio::process::Command::new(waggle_tests::workspace::binary()?)
                 .args(["import", "--documents", "--project", "handbook", folder])
-                .args(source.split_whitespace())
+                .args(["--source", "wiki"])
                 .env_clear()
                 .env("HOME", home)
                 .env("WAGGLE_URL", dev.ready["mcp_url"].as_str().context("mcp_url")?)
@@ -129,10 +133,10 @@ async fn importing_the_released_folder_again_keeps_the_deletion_and_the_edit() -
             let texts = Vec::from_iter(nodes.iter().filter_map(|node| node["content"].as_str()));
             let has = |words: &str| texts.iter().any(|text| text.contains(words));
             assert!(
-                has("25 days") && has("before nine") && !has("three months"),
-                "{folder} {source}: {texts:?}"
+                has("25 days") != erases && has("before nine") && !has("three months"),
+                "{folder}: {texts:?}"
             );
-            assert_eq!(texts.len(), count, "{folder} {source}: {texts:?}");
+            assert_eq!(texts.len(), count - usize::from(erases), "{folder}: {texts:?}");
         }
         dev.stop()?;
     }

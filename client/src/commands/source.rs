@@ -63,6 +63,7 @@ pub(super) fn source_name(text: &str) -> Result<String, String> {
 pub(super) struct Pages {
     pub(super) pages: Vec<Page>,
     pub(super) gone: Vec<String>,
+    pub(super) corrected: Vec<String>,
     pub(super) pending_vectors: u64,
     pub(super) unnamed_pages: u64,
 }

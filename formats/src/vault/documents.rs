@@ -18,8 +18,8 @@ mod writes;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::graph::section::{named_source, page_of, unnamed_source};
 
-pub use import::{Import, Notice, NoticeKind, PagePlan, PageReport};
-pub use inventory::{Inventory, StoredPage, StoredSource, sources};
+pub use import::{Departure, Import, Notice, NoticeKind, PagePlan, PageReport};
+pub use inventory::{Inventory, StoredPage, StoredSource, corrected_pages, sources};
 pub use markdown::compact;
 pub use page::{Page, Syntax, has_words, is_draft, is_page};
 pub use writes::{as_section, removals};

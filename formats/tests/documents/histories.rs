@@ -19,6 +19,8 @@ enum Change {
     MoveUp,
     Retitle,
     SwapHeadings,
+    /// A heading goes to the other file, with all that is under it.
+    Transfer,
     Rename,
     /// The file leaves the folder, or returns.
     Toggle,
@@ -27,6 +29,7 @@ enum Change {
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Correction {
     Delete,
+    Erase,
     Edit,
     Replace,
     Retire,
@@ -42,11 +45,21 @@ enum Step {
 }
 
 fn step() -> impl Strategy<Value = Step> {
-    use Change::{Append, Cut, Insert, MoveUp, Rename, Retitle, Reword, SwapHeadings, Toggle};
-    use Correction::{Delete, Edit, Pin, Replace, Retire};
-    let others = vec![Reword, Append, Cut, MoveUp, Retitle, SwapHeadings, Rename, Toggle];
+    use Change::{Append, Cut, Insert, MoveUp, Rename, Retitle, Reword, SwapHeadings, Toggle, Transfer};
+    use Correction::{Delete, Edit, Erase, Pin, Replace, Retire};
+    let others = vec![
+        Reword,
+        Append,
+        Cut,
+        MoveUp,
+        Retitle,
+        SwapHeadings,
+        Rename,
+        Toggle,
+        Transfer,
+    ];
     let change = prop_oneof![1 => (1..7_usize).prop_map(Insert), 3 => prop::sample::select(others)];
-    let correction = prop::sample::select(vec![Delete, Edit, Replace, Retire, Pin]);
+    let correction = prop::sample::select(vec![Delete, Erase, Edit, Replace, Retire, Pin]);
     prop_oneof![
         4 => (change, any::<[Index; 3]>()).prop_map(|(change, place)| Step::Change(change, place)),
         2 => (correction, any::<Index>()).prop_map(|(correction, section)| Step::Correct(correction, section)),
@@ -137,6 +150,7 @@ impl World {
         let number = file.index(self.files.len());
         let mut file = self.files[number].clone();
         let part = part.index(file.parts.len());
+        let may_transfer = self.shard.source.is_named() && file.parts.len() > 1 && self.is_all_present();
         let (heading, paragraphs) = &mut file.parts[part];
         let at = paragraph.index(paragraphs.len());
         match change {
@@ -149,15 +163,33 @@ impl World {
             Change::MoveUp => paragraphs[..=at].rotate_right(1),
             Change::Retitle => *heading = self.word(),
             Change::SwapHeadings => file.parts.swap(0, part),
+            Change::Transfer if may_transfer => {
+                let moved = self.files[number].parts.remove(part);
+                self.files[1 - number].parts.insert(0, moved);
+                // Before its new file can leave the folder, which would end its corrections.
+                return self.import();
+            }
             Change::Rename if self.shard.source.is_named() => file.path = format!("{}.md", self.word()),
             Change::Toggle if self.shard.source.is_named() => file.is_present ^= true,
             _ => {}
         }
-        // Without a source, a file overrules nobody. `imports` has those cases.
         let is_kept = |made: &Made| made.file != number || file.has_in_a_row(&made.paragraphs);
-        if self.shard.source.is_named() || self.holding.iter().all(is_kept) {
+        if self
+            .holding
+            .iter()
+            .all(|made| self.may_overrule(made.correction) || is_kept(made))
+        {
             self.files[number] = file;
         }
+    }
+
+    fn is_all_present(&self) -> bool {
+        self.files.iter().all(|file| file.is_present)
+    }
+
+    /// `imports` has the cases in which a file changes a section and does not win.
+    fn may_overrule(&self, correction: Correction) -> bool {
+        self.shard.source.is_named() && correction != Correction::Erase
     }
 
     fn correct(&mut self, correction: Correction, section: Index) {
@@ -172,12 +204,13 @@ impl World {
             return;
         }
         let (memory, paragraphs, file) = plain.swap_remove(section.index(plain.len()));
-        if !self.shard.source.is_named() && !self.files[file].has_in_a_row(&paragraphs) {
+        if !self.may_overrule(correction) && !self.files[file].has_in_a_row(&paragraphs) {
             return;
         }
         let text = format!("The correction {} holds", self.word());
         match correction {
             Correction::Delete => self.shard.delete(&memory),
+            Correction::Erase => self.shard.erase(&memory),
             Correction::Edit => self.shard.edit(&memory, &text),
             Correction::Replace => self.shard.replace(&memory, &text),
             Correction::Retire => self.shard.retire(&memory),
@@ -197,7 +230,10 @@ impl World {
         let files = Vec::from_iter(texts.iter().map(|(path, text)| (path.as_str(), text.as_str())));
         self.shard.import(&files);
         self.imported.clone_from(&self.files);
-        self.holding.retain(|made| {
+        self.holding.retain_mut(|made| {
+            if self.files[1 - made.file].has_in_a_row(&made.paragraphs) {
+                made.file = 1 - made.file;
+            }
             let file = &self.files[made.file];
             !file.is_present || file.has_in_a_row(&made.paragraphs)
         });

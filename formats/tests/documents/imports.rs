@@ -147,3 +147,27 @@ fn redaction_sees_across_paragraphs_and_ends_no_correction() {
     shard.import(&[("b.txt", "The key:\n\nBEGIN\n\nsecret\n\nKeep it.")]);
     assert_eq!(shard.texts(), ["b.txt\nThe key:\n\n[masked]\n\nKeep it."]);
 }
+
+#[test]
+fn an_erased_section_that_moves_stays_out_of_both_pages() {
+    let code = "# Door\nIt is 4711. Ask Ana.\n";
+    let mut shard = Shard::new("wiki");
+    shard.import(&[("a.md", &format!("{code}# Pets\nDogs are welcome.\n"))]);
+    shard.erase(&shard.with("4711"));
+    for _ in 0..2 {
+        shard.import(&[
+            ("a.md", "# Door\nIt is 4711.\n# Pets\nDogs are welcome.\n"),
+            ("b.md", code),
+        ]);
+        assert_eq!(shard.texts(), [PETS]);
+    }
+}
+
+#[test]
+fn a_correction_does_not_move_to_a_few_equal_words_under_another_heading() {
+    let mut shard = Shard::new("wiki");
+    shard.import(&[("a.md", "# Owner\nOpen.\n")]);
+    shard.edit(&shard.with("Open"), "It is Ana.");
+    shard.import(&[("a.md", "# Owner\nBen.\n"), ("b.md", "# Budget\nOpen.\n")]);
+    assert_eq!(shard.texts(), ["a.md › Owner\nBen.", "b.md › Budget\nOpen."]);
+}

@@ -4,3 +4,4 @@ mod histories;
 mod imports;
 mod reading;
 mod shard;
+mod takeover;

@@ -6,6 +6,7 @@ use waggle_domain::apply::apply;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, PairId, Principal, TenantId};
 use waggle_domain::base::kind::{Confidence, Kind, Origin, Relationship};
+use waggle_domain::base::scope::{Scope, namespace_of};
 use waggle_domain::base::statement::Statement;
 use waggle_domain::base::time::{Millis, Stamp};
 use waggle_domain::governance::erasure::{Erasure, Step, Target};
@@ -19,7 +20,11 @@ use waggle_domain::state::command::{
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::model::Model;
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_formats::vault::documents::{Import, Inventory, Page, PageReport, Source, removals};
+use waggle_formats::graph::Graph;
+use waggle_formats::vault::documents::{
+    Departure, Import, Inventory, Page, PagePlan, PageReport, Source, as_section, removals,
+};
+use waggle_formats::vault::{ArchiveLimits, Change, Importer, NoteOptions, read_json};
 use waggle_language::extract::RULES_VERSION;
 use waggle_language::read::{StatementInput, read_statement};
 
@@ -39,6 +44,17 @@ pub(super) struct Shard {
 
 impl Shard {
     pub(super) fn new(source: &str) -> Self {
+        let mut shard = Self::of_format_7(source, &[]);
+        shard.upgrade();
+        shard
+    }
+
+    pub(super) fn upgrade(&mut self) {
+        self.run(Command::ActivateFormat(FormatVersion::EIGHTH), author());
+    }
+
+    /// With these files, imported as a gateway does it before format 8.
+    pub(super) fn of_format_7(source: &str, files: &[(&str, &str)]) -> Self {
         let mut shard = Self {
             source: Source {
                 project: PROJECT.to_owned(),
@@ -50,7 +66,32 @@ impl Shard {
             model: Model::default(),
             tenant: tenant(),
         };
-        shard.run(Command::ActivateFormat(FormatVersion::EIGHTH), author());
+        shard.run(Command::ActivateFormat(FormatVersion::SEVENTH), author());
+        let options = NoteOptions {
+            project: Some(PROJECT.to_owned()),
+            folder: shard.source.folder.clone(),
+            now: NOW,
+            modified_at: None,
+        };
+        let tenant = tenant();
+        let graph = Graph::default();
+        let mut importer = Importer::new(&tenant, &graph).with_options(options).of_documents();
+        let json = serde_json::Value::from_iter(files.iter().copied()).to_string();
+        read_json(&json, &ArchiveLimits::UPLOAD, &mut importer).unwrap();
+        for change in importer.finish().changes {
+            let Change::StoreMemory(section) = change else {
+                panic!("{change:?}")
+            };
+            let memory = NewMemory {
+                id: section.stable_id.unwrap(),
+                label: section.label,
+                tags: section.tags,
+                metadata: section.metadata,
+                statement: as_section(shard.statement(&section.content)),
+                ..shard.note(&section.content)
+            };
+            shard.run(remember(section.scope, memory), author());
+        }
         shard
     }
 
@@ -94,11 +135,7 @@ impl Shard {
             missing.extend(Inventory::of(self.rows(), &self.source).pages.into_keys());
             missing.retain(|key| files.iter().all(|(path, _)| self.source.page_of(path) != *key));
         }
-        let importer = author();
-        let mut import = Import::new(self.rows(), &self.source, &importer, self.now());
-        import.missing.clone_from(&missing);
-        let mut commands = Vec::new();
-        let mut reports = Vec::new();
+        let mut pages = Vec::new();
         for (path, text) in files {
             let mut page = Page::read(path, text, committed_at, self.now()).unwrap();
             if let Some(word) = self.masked {
@@ -107,12 +144,20 @@ impl Shard {
                     Ok(())
                 });
             }
-            let plan = import.plan(&page).unwrap();
-            commands.extend(plan.commands);
-            reports.push(plan.report);
+            pages.push(page);
         }
-        for command in commands {
-            self.run(Command::ChangeSections(Box::new(command)), author());
+        let mut plans = self.plan(&pages, &missing, BTreeSet::new());
+        let departed = BTreeSet::from_iter(plans.iter().flat_map(|plan| plan.report.departed.clone()));
+        if !departed.is_empty() {
+            let tried = self.plan(&pages, &missing, departed).into_iter();
+            plans = self.plan(&pages, &missing, tried.flat_map(|plan| plan.report.arrived).collect());
+        }
+        let mut reports = Vec::new();
+        for plan in plans {
+            for command in plan.commands {
+                self.run(Command::ChangeSections(Box::new(command)), author());
+            }
+            reports.push(plan.report);
         }
         let mut left = Inventory::of(self.rows(), &self.source).pages;
         left.retain(|key, _| missing.contains(key));
@@ -123,6 +168,14 @@ impl Shard {
         let violations = invariant::check(self.model.rows());
         assert!(violations.is_empty(), "{violations:?}");
         reports
+    }
+
+    fn plan(&self, pages: &[Page], missing: &BTreeSet<u64>, moved: BTreeSet<Departure>) -> Vec<PagePlan> {
+        let importer = author();
+        let mut import = Import::new(self.rows(), &self.source, &importer, self.now());
+        import.missing.clone_from(missing);
+        import.moved = moved;
+        pages.iter().map(|page| import.plan(page).unwrap()).collect()
     }
 
     /// The current memories: notes, and then sections by page and in their order.
@@ -211,12 +264,10 @@ impl Shard {
         self.correct(Command::Erasure(Box::new(Erasure { tenant: tenant(), step })));
     }
 
-    /// Stores a note that supersedes the section.
-    pub(super) fn replace(&mut self, memory: &Memory, text: &str) {
+    fn note(&self, text: &str) -> NewMemory {
         let bytes = i128::from(self.count).to_be_bytes();
-        let id = MemoryId::from_bytes(bytes);
-        let note = NewMemory {
-            id,
+        NewMemory {
+            id: MemoryId::from_bytes(bytes),
             label: text.to_owned(),
             content: text.to_owned(),
             kind: Kind::Fact,
@@ -238,18 +289,15 @@ impl Shard {
             },
             vector: VectorDraft::None,
             similar: None,
-        };
-        self.correct(Command::Remember(Box::new(Remember {
-            tenant: tenant(),
-            namespace: memory.namespace.clone(),
-            scope: memory.scope.clone(),
-            origin: Origin::Manual,
-            pair: PairId::from_bytes(bytes),
-            turns: Vec::new(),
-            memories: vec![note],
-            links: Vec::new(),
-        })));
-        let link = LinkId::from_bytes(bytes);
+        }
+    }
+
+    /// Stores a note that supersedes the section.
+    pub(super) fn replace(&mut self, memory: &Memory, text: &str) {
+        let note = self.note(text);
+        let id = note.id;
+        self.correct(remember(memory.scope.clone(), note));
+        let link = LinkId::from_bytes(id.bytes());
         self.correct(Command::StoreLink(StoreLink {
             tenant: tenant(),
             id: link,
@@ -266,4 +314,17 @@ impl Shard {
             valid_to: None,
         }));
     }
+}
+
+fn remember(scope: Scope, memory: NewMemory) -> Command {
+    Command::Remember(Box::new(Remember {
+        tenant: tenant(),
+        namespace: namespace_of(&scope.project),
+        scope,
+        origin: Origin::Manual,
+        pair: PairId::from_bytes(memory.id.bytes()),
+        turns: Vec::new(),
+        memories: vec![memory],
+        links: Vec::new(),
+    }))
 }

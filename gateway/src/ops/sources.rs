@@ -54,11 +54,22 @@ pub(super) struct ImportPages {
     /// The keys of the pages that the folder no longer has, of which a new one may be a rename
     #[schemars(extend("default" = []))]
     missing: PageKeys,
+    /// Sections that a dry run has reported as `departed`. Their pages leave them alone, and a page that has their text takes them
+    #[schemars(extend("default" = []))]
+    moved: List<MovedSection, KEYS_MAX>,
     /// When the files were last changed. Without a source, sections that were imported since then are not ended
     modified_at: Option<Time>,
     /// The `batch` of this import's last response
     batch: Batch,
     dry_run: bool,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct MovedSection {
+    /// The key of the page that had it
+    page: Text<16>,
+    /// Its ID
+    section: Id,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -101,6 +112,8 @@ output! {
         pending_vectors: u32,
         /// With `folder`: the project's pages from other folders that have no source.
         unnamed_pages?: u32,
+        /// With `source` and `folder`: the keys of pages in which somebody has corrected or pinned a section.
+        corrected?: Vec<String>,
     }
 
     pub(super) struct StoredPage {
@@ -151,6 +164,16 @@ output! {
         refusal?: String,
         warnings?: Vec<String>,
         conflicts?: Vec<VaultConflict>,
+        /// The corrected or pinned sections whose text the file no longer has.
+        departed?: Vec<DepartedSection>,
+        /// Those of `moved` that it takes.
+        arrived?: Vec<DepartedSection>,
+    }
+
+    pub(super) struct DepartedSection {
+        /// The key of the page that had it.
+        page: String,
+        section: String,
     }
 
     pub(super) struct PagesRemoved {
@@ -172,6 +195,13 @@ impl SourceArguments {
 
 fn key_text(key: u64) -> String {
     format!("{key:016x}")
+}
+
+fn departed_section(departure: &wire::SectionDeparture) -> DepartedSection {
+    DepartedSection {
+        page: key_text(departure.page),
+        section: id(&departure.section),
+    }
 }
 
 fn key_of(field: &str, given: &Text<16>) -> Result<u64, Fault> {
@@ -227,6 +257,7 @@ impl Operation for ListPages {
         let mut output = Pages {
             pending_vectors: reply.pending_vectors,
             unnamed_pages: reply.unnamed_pages,
+            corrected: reply.corrected.into_iter().map(key_text).collect(),
             ..Pages::default()
         };
         for page in reply.pages {
@@ -282,7 +313,7 @@ impl Operation for ImportPages {
         if !self.source.source.0.trim().is_empty() {
             cx.caller.require(KeyScopes::GRAPH_READ)?;
         }
-        let head = wire::ImportPagesRequest {
+        let mut head = wire::ImportPagesRequest {
             source: self.source.into_wire(cx).await?,
             missing: keys_of("missing", self.missing)?,
             modified_at: self.modified_at.map(|at| at.0),
@@ -290,6 +321,12 @@ impl Operation for ImportPages {
             dry_run: self.dry_run,
             ..Default::default()
         };
+        for moved in self.moved.0 {
+            head.moved.push(wire::SectionDeparture {
+                page: key_of("moved", &moved.page)?,
+                section: moved.section.to_vec(),
+            });
+        }
         let mut files = Vec::new();
         for file in self.files.0 {
             let committed_at = file.committed_at.map(|text| times::parse(&text, cx.now)).transpose();
@@ -317,6 +354,8 @@ impl Operation for ImportPages {
                 is_draft: result.is_draft,
                 refusal: result.refusal,
                 warnings: result.warnings,
+                departed: result.departed.iter().map(departed_section).collect(),
+                arrived: result.arrived.iter().map(departed_section).collect(),
             });
         }
         Ok(Reply::from(PagesImported {

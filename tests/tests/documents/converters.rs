@@ -1,5 +1,7 @@
 //! Word, OpenDocument, HTML and PDF files, through the real `pandoc` and `pdftotext`.
 
+use std::io::{Cursor, Write as _};
+
 use anyhow::{Result, ensure};
 
 use super::{IMPORT, Office, attempt};
@@ -57,6 +59,51 @@ async fn each_kind_is_read_and_a_bad_file_stops_no_other() -> Result<()> {
         code != 0 && skipped.contains("install pandoc") && skipped.contains("poppler-utils"),
         "{report}"
     );
+    assert_eq!(office.texts().await?, expected);
+    Ok(())
+}
+
+/// The archive, with the word MARK in one of its files replaced.
+fn with_xml(archive: &[u8], name: &str, xml: &str) -> Result<Vec<u8>> {
+    let mut archive = zip::ZipArchive::new(Cursor::new(archive))?;
+    let body = std::io::read_to_string(archive.by_name(name)?)?;
+    let mut copy = zip::ZipWriter::new(Cursor::new(Vec::new()));
+    for number in 0..archive.len() {
+        if Some(number) != archive.index_for_name(name) {
+            copy.raw_copy_file(archive.by_index_raw(number)?)?;
+        }
+    }
+    copy.start_file(name, zip::write::SimpleFileOptions::default())?;
+    copy.write_all(body.replace("MARK", xml).as_bytes())?;
+    Ok(copy.finish()?.into_inner())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_text_box_is_read_once_after_its_paragraph() -> Result<()> {
+    let office = Office::start().await?;
+    office.write("days.md", "We haveMARK 25 days.\n\nAsk early.\n")?;
+    let boxed = "<w:txbxContent><w:p><w:pPr><w:pStyle w:val='Heading1'/></w:pPr>\
+                 <w:r><w:t>R&amp;D has 30.</w:t></w:r></w:p></w:txbxContent>";
+    let of_word = format!(
+        "</w:t></w:r><w:r><mc:AlternateContent xmlns:mc='http://schemas.openxmlformats.org/markup-compatibility/2006'>\
+         <mc:Choice><w:drawing>{boxed}</w:drawing></mc:Choice><mc:Fallback><w:pict>{boxed}</w:pict></mc:Fallback>\
+         </mc:AlternateContent></w:r><w:del><w:r><w:pict>{boxed}</w:pict></w:r></w:del><w:r><w:t xml:space='preserve'>"
+    );
+    let of_writer = "<draw:frame><draw:text-box><text:p>R&amp;D has 30.</text:p></draw:text-box></draw:frame>";
+    for (file, body, xml) in [
+        ("days.docx", "word/document.xml", of_word.as_str()),
+        ("days.odt", "content.xml", of_writer),
+    ] {
+        let (code, _, errors) = attempt(office.command("pandoc", &format!("days.md -o {file}"))).await?;
+        ensure!(code == 0, "{errors}");
+        office.write(
+            &format!("wiki/{file}"),
+            with_xml(&std::fs::read(office.path(file))?, body, xml)?,
+        )?;
+    }
+    office.import("wiki").await?;
+    let expected =
+        ["days.docx", "days.odt"].map(|file| format!("{file}\nWe have 25 days.\n\nR&D has 30.\n\nAsk early."));
     assert_eq!(office.texts().await?, expected);
     Ok(())
 }

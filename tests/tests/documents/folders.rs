@@ -181,7 +181,7 @@ async fn a_cleared_project_starts_anew_and_a_returning_page_meets_the_present_ru
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn corrections_follow_their_sections_when_a_page_is_split() -> Result<()> {
+async fn corrections_follow_their_sections_into_a_new_page_and_back() -> Result<()> {
     let office = Office::start().await?;
     let staying = "# Days\nWe have 25 days.\n";
     let moving = "# Parking\nIt costs 40 euros.\n# Pets\nDogs are welcome.\n";
@@ -191,13 +191,17 @@ async fn corrections_follow_their_sections_when_a_page_is_split() -> Result<()> 
     office.ben.tool("update_node", edit).await?;
     let deletion = json!({"node_id": office.id_of("Dogs").await?});
     office.ben.tool("delete_node", deletion).await?;
-    office.write("wiki/a.md", staying)?;
-    office.write("wiki/b.md", moving)?;
-    for _ in 0..2 {
+    for (of_a, of_b) in [("", moving), ("", moving), (moving, "")] {
+        office.write("wiki/a.md", format!("{staying}{of_a}"))?;
+        office.write("wiki/b.md", format!("# Bicycles\nUse the shed.\n{of_b}"))?;
         office.import("wiki").await?;
         assert_eq!(
             office.texts().await?,
-            ["It costs 55 euros.", "a.md › Days\nWe have 25 days."]
+            [
+                "It costs 55 euros.",
+                "a.md › Days\nWe have 25 days.",
+                "b.md › Bicycles\nUse the shed."
+            ]
         );
     }
     Ok(())

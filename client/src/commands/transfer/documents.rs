@@ -5,6 +5,7 @@ mod convert;
 mod git;
 mod program;
 mod tally;
+mod text_boxes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -28,7 +29,7 @@ use tally::Tally;
 const FILES_ENOUGH: usize = 50;
 const BYTES_ENOUGH: usize = 256 << 10;
 /// As many as a request may name.
-const MISSING_MAX: usize = 10_000;
+const KEYS_MAX: usize = 10_000;
 /// The wait for vectors ends when none has come for this long.
 const STALL_TIME: Duration = Duration::from_secs(60);
 const POLL_TIMES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
@@ -57,28 +58,25 @@ pub(super) fn import(
     let mut tally = Tally::new(request.dry_run);
 
     let mut missing = Missing::default();
-    let mut new_pages = 0;
+    let mut stored = Pages::default();
     if is_named {
-        let stored = sources.pages(true)?;
+        stored = sources.pages(true)?;
         match chosen.pages.as_mut_slice() {
             [file] if !chosen.is_folder => file.path = choose::page_of_file(&file.place, &stored.pages)?,
             _ if chosen.is_folder => missing = Missing::of(&chosen, &stored, &request.source),
             _ => {}
         }
-        confirm(request, &sources, &chosen.pages, &stored, &missing, progress)?;
-        let paths = BTreeSet::from_iter(stored.pages.iter().map(|page| &page.path));
-        chosen.pages.sort_by_key(|file| paths.contains(&file.path));
-        new_pages = chosen.pages.partition_point(|file| !paths.contains(&file.path));
     }
-    send(
+    let sender = Sender {
         request,
-        &sources,
-        &chosen.pages,
-        new_pages,
-        &missing,
-        &mut tally,
+        sources: &sources,
+        missing: &missing,
         progress,
-    )?;
+    };
+    let files = Vec::from_iter(&chosen.pages);
+    sender.confirm(&files, &stored)?;
+    let moved = sender.moved_sections(&files, &stored)?;
+    sender.send(&files, &moved, &mut tally)?;
     missing.pages.retain(|key, _| !tally.renamed.contains_key(key));
     if !request.dry_run {
         progress.step("moving missing pages to the trash", None);
@@ -118,7 +116,7 @@ struct Missing {
 impl Missing {
     fn of(chosen: &Chosen, stored: &Pages, source: &Source) -> Self {
         let present = chosen.pages.iter().map(|file| &file.path).chain(&chosen.unreadable);
-        let present = BTreeSet::from_iter(present.map(|path| format!("{:016x}", source.page_of(path))));
+        let present = BTreeSet::from_iter(present.map(|path| key_of(source, path)));
         let mut missing = Self::default();
         for page in &stored.pages {
             let is_inside = |folder: &String| page.path.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'));
@@ -133,96 +131,127 @@ impl Missing {
         missing
             .keys
             .extend(stored.gone.iter().filter(|key| !present.contains(*key)).cloned());
-        missing.keys.truncate(MISSING_MAX);
+        missing.keys.truncate(KEYS_MAX);
         missing
     }
 }
 
-/// The wrong folder would take most of a source away. Nothing has changed yet.
-fn confirm(
-    request: &Request<'_>,
-    sources: &Sources<'_>,
-    files: &[File],
-    stored: &Pages,
-    missing: &Missing,
-    progress: &Progress,
-) -> Result<()> {
-    let is_most = |count: usize| 2 * count > stored.pages.len();
-    if request.yes || request.dry_run || !is_most(missing.pages.len()) {
-        return Ok(());
-    }
-    // Pages that were only moved do not go.
-    let trial = Request {
-        source: request.source.clone(),
-        dry_run: true,
-        ..*request
-    };
-    let mut tally = Tally::new(true);
-    send(&trial, sources, files, 0, missing, &mut tally, progress)?;
-    let going = missing
-        .pages
-        .keys()
-        .filter(|key| !tally.renamed.contains_key(*key))
-        .count();
-    if !is_most(going) {
-        return Ok(());
-    }
-    progress.step("", None);
-    let what = format!(
-        "{going} of the {} pages of {} are not in this folder, and would go to the trash",
-        stored.pages.len(),
-        request.source.name
-    );
-    if agrees(&format!("{}. Go on? [y/N] ", crate::output::escape(&what))) {
-        return Ok(());
-    }
-    let failure = Failure::new(failure::USAGE, format!("{what}; nothing was changed"));
-    Err(failure
-        .next("check the folder; --dry-run lists them, and --yes goes on")
-        .into())
+/// What the passes of an import over its files share.
+struct Sender<'a> {
+    request: &'a Request<'a>,
+    sources: &'a Sources<'a>,
+    missing: &'a Missing,
+    progress: &'a Progress,
 }
 
-/// The first `new_pages` are stored before any other is planned, so that a correction can follow its section into one of them.
-fn send(
-    request: &Request<'_>,
-    sources: &Sources<'_>,
-    files: &[File],
-    new_pages: usize,
-    missing: &Missing,
-    tally: &mut Tally,
-    progress: &Progress,
-) -> Result<()> {
-    let mut batch = Vec::new();
-    let mut bytes = 0;
-    for (number, file) in files.iter().enumerate() {
-        progress.step(&format!("importing page {} of {}", number + 1, files.len()), None);
-        match file.text() {
-            Ok(text) => {
-                bytes += text.len();
-                batch.push(json!({"path": file.path, "text": text, "committed_at": file.committed_at}));
-            }
-            Err(error) => tally.add_unread(&file.path, &error),
+impl Sender<'_> {
+    /// The wrong folder would take most of a source away. Nothing has changed yet.
+    fn confirm(&self, files: &[&File], stored: &Pages) -> Result<()> {
+        let Self {
+            request,
+            missing,
+            progress,
+            ..
+        } = self;
+        let is_most = |count: usize| 2 * count > stored.pages.len();
+        if request.yes || request.dry_run || !is_most(missing.pages.len()) {
+            return Ok(());
         }
-        let is_full =
-            batch.len() >= FILES_ENOUGH || bytes >= BYTES_ENOUGH || [new_pages, files.len()].contains(&(number + 1));
-        if is_full && !batch.is_empty() {
-            let body = json!({
-                "files": std::mem::take(&mut batch),
-                "missing": missing.keys,
-                "modified_at": request.modified_at.map(|at| at.to_string()),
-                "batch": tally.batch,
-                "dry_run": request.dry_run,
-            });
-            let imported = sources.import(body).inspect_err(|_| {
-                if tally.has_new_text() {
-                    print_error("Some pages were imported. Run this again to go on.");
-                }
-            })?;
-            tally.add_pages(&imported)?;
-            bytes = 0;
+        // Pages that were only moved do not go.
+        let tally = self.dry_run(files, &[])?;
+        let going = missing
+            .pages
+            .keys()
+            .filter(|key| !tally.renamed.contains_key(*key))
+            .count();
+        if !is_most(going) {
+            return Ok(());
         }
+        progress.step("", None);
+        let what = format!(
+            "{going} of the {} pages of {} are not in this folder, and would go to the trash",
+            stored.pages.len(),
+            request.source.name
+        );
+        if agrees(&format!("{}. Go on? [y/N] ", crate::output::escape(&what))) {
+            return Ok(());
+        }
+        let failure = Failure::new(failure::USAGE, format!("{what}; nothing was changed"));
+        Err(failure
+            .next("check the folder; --dry-run lists them, and --yes goes on")
+            .into())
     }
-    Ok(())
+
+    /// The corrected sections that one page has lost and another has gained. The leader sees only a few pages at a time.
+    fn moved_sections(&self, files: &[&File], stored: &Pages) -> Result<Vec<Value>> {
+        if stored.corrected.is_empty() || files.len() < 2 {
+            return Ok(Vec::new());
+        }
+        // A new page may be a corrected one under another name.
+        let mut plain = BTreeSet::from_iter(stored.pages.iter().map(|page| &page.key));
+        for key in &stored.corrected {
+            plain.remove(key);
+        }
+        let mut corrected = files.to_vec();
+        corrected.retain(|file| !plain.contains(&key_of(&self.request.source, &file.path)));
+        let departed = self.dry_run(&corrected, &[])?.departed;
+        let mut moved = Vec::new();
+        for some in departed.chunks(KEYS_MAX) {
+            moved.extend(self.dry_run(files, some)?.arrived);
+        }
+        Ok(moved)
+    }
+
+    fn dry_run(&self, files: &[&File], moved: &[Value]) -> Result<Tally> {
+        let mut tally = Tally::new(true);
+        self.send(files, moved, &mut tally)?;
+        Ok(tally)
+    }
+
+    fn send(&self, files: &[&File], moved: &[Value], tally: &mut Tally) -> Result<()> {
+        let Self {
+            request,
+            sources,
+            missing,
+            progress,
+        } = self;
+        let doing = if tally.dry_run { "comparing" } else { "importing" };
+        let mut batch = Vec::new();
+        let mut bytes = 0;
+        for (number, file) in files.iter().enumerate() {
+            progress.step(&format!("{doing} page {} of {}", number + 1, files.len()), None);
+            match file.text() {
+                Ok(text) => {
+                    bytes += text.len();
+                    batch.push(json!({"path": file.path, "text": text, "committed_at": file.committed_at}));
+                }
+                Err(error) => tally.add_unread(&file.path, &error),
+            }
+            let is_full = batch.len() >= FILES_ENOUGH || bytes >= BYTES_ENOUGH || number + 1 == files.len();
+            if is_full && !batch.is_empty() {
+                let body = json!({
+                    "files": std::mem::take(&mut batch),
+                    "missing": missing.keys,
+                    "modified_at": request.modified_at.map(|at| at.to_string()),
+                    "batch": tally.batch,
+                    "moved": moved,
+                    "dry_run": tally.dry_run,
+                });
+                let imported = sources.import(body).inspect_err(|_| {
+                    if tally.has_new_text() {
+                        print_error("Some pages were imported. Run this again to go on.");
+                    }
+                })?;
+                tally.add_pages(&imported)?;
+                bytes = 0;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn key_of(source: &Source, path: &str) -> String {
+    format!("{:016x}", source.page_of(path))
 }
 
 /// Until then, only their words find the new sections. Returns how many still wait.

@@ -1,5 +1,8 @@
 //! Takes over what was imported without a source's name, or before format 8, with its corrections.
 
+pub(super) mod renamed;
+pub(super) mod withdrawn;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_domain::base::id::MemoryId;
@@ -23,9 +26,6 @@ use crate::waggle::fields::derived;
 const PARTS_LOST_MAX: u32 = 8;
 /// A shorter end of a text may begin the next unit by chance.
 const OVERLAP_BYTES_MIN: usize = 8;
-const TOMBSTONES_AT_ONCE: usize = 1_024;
-/// The sections of a source that are read to learn how old it is.
-const AGE_SAMPLE: usize = 64;
 
 /// The notes as which the file was imported whole, and which its sections replace.
 pub(super) fn whole_notes(import: &Import<'_>, page: &Page) -> Result<Vec<Memory>, String> {
@@ -74,6 +74,16 @@ pub(super) fn take_over(import: &Import<'_>, page: &Page, matching: &mut Matchin
     }
 }
 
+/// The version of a section that format 7 imported.
+fn imported_text(import: &Import<'_>, memory: &Memory) -> Option<String> {
+    let origin = origin_of(memory)?;
+    let versions = import.rows.versions(memory.id, Memory::VERSIONS_KEPT_MAX as usize);
+    versions
+        .into_iter()
+        .map(|version| version.content)
+        .find(|text| digest(text) == origin.text)
+}
+
 /// Whether the sections from another folder are an earlier state of this page, and not a page with the same name.
 fn is_copy(page: &Page, memories: &[Memory]) -> bool {
     let old = BTreeSet::from_iter(memories.iter().flat_map(|memory| words(&memory.content)));
@@ -96,12 +106,8 @@ fn add_earlier(import: &Import<'_>, page: &Page, memories: Vec<Memory>, matching
         let is_edited = digest(&memory.content) != origin.text && !is_own;
         let mut imported = memory.content.clone();
         if is_edited {
-            let versions = import.rows.versions(memory.id, Memory::VERSIONS_KEPT_MAX as usize);
-            let mut earlier = versions.into_iter().map(|version| version.content);
             let known = present.get(&origin.text).cloned();
-            imported = known
-                .or_else(|| earlier.find(|text| digest(text) == origin.text))
-                .unwrap_or_default();
+            imported = known.or_else(|| imported_text(import, &memory)).unwrap_or_default();
         }
         let (label, text) = imported.split_once('\n').unwrap_or((&memory.label, ""));
         let number = origin.part.rsplit('.').next().and_then(|number| number.parse().ok());
@@ -168,7 +174,7 @@ pub(super) fn withhold(import: &Import<'_>, page: &Page, matching: &mut Matching
         let hash = Erased::hash_of(&part.label, &part.content);
         let by_text = gone.iter().position(|(_, _, own)| *own == Some(hash));
         let id = by_text.map(|at| gone.remove(at).0);
-        let id = id.or_else(|| is_new.then(|| erased_texts(import).get(&hash).copied()).flatten());
+        let id = id.or_else(|| is_new.then(|| erased_with(import, hash)).flatten());
         if id.is_some()
             || is_deleted(
                 import.rows,
@@ -229,35 +235,16 @@ fn withdrawn_parts(
     all
 }
 
-/// The project's erased memories by their hashes, for a page of which nothing is left to tell its folder. An erasure that left
-/// no older section took the documents with their importer, and says nothing about their text.
-fn erased_texts<'i>(import: &'i Import<'_>) -> &'i BTreeMap<[u8; 16], MemoryId> {
-    import.erased_texts.get_or_init(|| {
-        let rows = import.rows;
-        let sample = import
-            .source_rows()
-            .iter()
-            .filter_map(|(key, _)| rows.memory(key.memory));
-        let ages = sample.take(AGE_SAMPLE).map(|memory| memory.recorded_at);
-        let oldest = ages.chain(import.survey().oldest).min();
-        let mut all = BTreeMap::new();
-        let mut after = None;
-        while oldest.is_some() && oldest < rows.retention().erased_at {
-            let page = rows.tombstones_after(after, TOMBSTONES_AT_ONCE);
-            let Some((last, _)) = page.last() else { break };
-            after = Some(*last);
-            for (id, tombstone) in page {
-                if let Some(erased) = tombstone.of
-                    && erased.scope.project_key() == import.project
-                    && oldest < Some(tombstone.deleted_at)
-                    && withdrawal(rows, id) == Some(Correction::Erased)
-                {
-                    all.insert(erased.content_hash, id);
-                }
-            }
-        }
-        all
-    })
+/// The erased memory with this hash, for a page of which nothing is left to tell its folder. An erasure that left no older section
+/// took the documents with their importer, and says nothing about their text.
+fn erased_with(import: &Import<'_>, hash: [u8; 16]) -> Option<MemoryId> {
+    let rows = import.rows;
+    let oldest = import.oldest_section()?;
+    if oldest >= rows.retention().erased_at? {
+        return None;
+    }
+    let id = *import.withdrawn().by_hash.get(&hash)?;
+    (oldest < rows.tombstone(id)?.deleted_at && withdrawal(rows, id) == Some(Correction::Erased)).then_some(id)
 }
 
 /// The free units that make the text of a tombstone.

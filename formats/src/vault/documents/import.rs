@@ -1,7 +1,7 @@
 //! One import's view of a source, and the steps from a page to its plan.
 
 use std::cell::OnceCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use waggle_domain::base::id::{ErasedId, MemoryId, Principal, TenantId};
 use waggle_domain::base::time::Millis;
@@ -10,6 +10,8 @@ use waggle_domain::graph::section::{Presence, SectionKey, SectionRow, mark_of_er
 use waggle_domain::state::sections::ChangeSections;
 use waggle_domain::state::tables::typed::TenantRows;
 
+use super::earlier::renamed::Candidate;
+use super::earlier::withdrawn::Withdrawn;
 use super::inventory::Survey;
 use super::known::{Correction, Known, withdrawal};
 use super::matching::Matching;
@@ -17,8 +19,10 @@ use super::page::Page;
 use super::units::{Units, essence};
 use super::{Source, earlier, writes};
 
-/// A shorter text that was erased from one page may be another page's by chance, like "None."
+/// Under another heading, a shorter text may be in two pages by chance, like "None."
 const DISTINCT_BYTES_MIN: usize = 40;
+/// The sections of a source that are read to learn how old it is.
+const AGE_SAMPLE: usize = 64;
 
 /// What people should know of one section.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,6 +69,22 @@ impl Notice {
     }
 }
 
+/// A corrected or pinned section, and the page whose file no longer has its text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Departure {
+    pub page: u64,
+    pub section: MemoryId,
+}
+
+impl Departure {
+    pub(super) const fn of(key: SectionKey) -> Self {
+        Self {
+            page: key.page,
+            section: key.memory,
+        }
+    }
+}
+
 /// The counts are of sections.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PageReport {
@@ -77,6 +97,9 @@ pub struct PageReport {
     pub has_copy: bool,
     pub warnings: Vec<String>,
     pub notices: Vec<Notice>,
+    pub departed: Vec<Departure>,
+    /// Those of [`Import::moved`] that this page takes.
+    pub arrived: Vec<Departure>,
 }
 
 pub struct PagePlan {
@@ -94,6 +117,8 @@ pub struct Import<'a> {
     pub(super) now: Millis,
     /// The pages that the folder no longer has.
     pub missing: BTreeSet<u64>,
+    /// Their pages leave these alone, and a page that has their text takes them.
+    pub moved: BTreeSet<Departure>,
     /// An outdated copy of a file ends no section that was imported since.
     pub modified_at: Option<Millis>,
     /// The stored sections that an earlier page of this import has taken.
@@ -104,7 +129,9 @@ pub struct Import<'a> {
     source_rows: OnceCell<Vec<(SectionKey, SectionRow)>>,
     erased_elsewhere: OnceCell<Vec<(SectionKey, SectionRow)>>,
     survey: OnceCell<Survey>,
-    pub(super) erased_texts: OnceCell<BTreeMap<[u8; 16], MemoryId>>,
+    withdrawn: OnceCell<Withdrawn>,
+    oldest_section: OnceCell<Option<Millis>>,
+    pub(super) candidates: OnceCell<Vec<Candidate>>,
 }
 
 impl<'a> Import<'a> {
@@ -116,13 +143,16 @@ impl<'a> Import<'a> {
             author,
             now,
             missing: BTreeSet::new(),
+            moved: BTreeSet::new(),
             modified_at: None,
             claimed: BTreeSet::new(),
             overruled: BTreeSet::new(),
             source_rows: OnceCell::new(),
             erased_elsewhere: OnceCell::new(),
             survey: OnceCell::new(),
-            erased_texts: OnceCell::new(),
+            withdrawn: OnceCell::new(),
+            oldest_section: OnceCell::new(),
+            candidates: OnceCell::new(),
         }
     }
 
@@ -158,6 +188,22 @@ impl<'a> Import<'a> {
         self.survey.get_or_init(|| Survey::of(self.rows, self.source))
     }
 
+    pub(super) fn withdrawn(&self) -> &Withdrawn {
+        self.withdrawn.get_or_init(|| Withdrawn::of(self))
+    }
+
+    /// About when the oldest section of this source, or of none, was imported.
+    pub(super) fn oldest_section(&self) -> Option<Millis> {
+        *self.oldest_section.get_or_init(|| {
+            let sample = self
+                .source_rows()
+                .iter()
+                .filter_map(|(key, _)| self.rows.memory(key.memory));
+            let ages = sample.take(AGE_SAMPLE).map(|memory| memory.recorded_at);
+            ages.chain(self.survey().oldest).min()
+        })
+    }
+
     /// The error says why nothing of the page can be stored.
     pub fn plan(&mut self, page: &Page) -> Result<PagePlan, String> {
         let units = Units::of(page);
@@ -179,12 +225,18 @@ impl<'a> Import<'a> {
             let known = report.renamed_from.map(|old| self.known_of(self.source.digest(), old));
             matching.known.extend(known.into_iter().flatten());
         }
+        if self.source.is_named() && matching.known.is_empty() {
+            earlier::renamed::take_over(self, page, &mut matching, &mut report);
+        }
         self.withhold_below_erased(page, &mut matching, &mut report);
         matching.anchor();
         if !matching.free().is_empty() {
             self.add_erased_elsewhere(page, &mut matching);
             self.follow_moved(key, &mut matching, &mut report);
             earlier::withhold(self, page, &mut matching, is_new);
+            if is_new {
+                earlier::renamed::withhold(self, page, &mut matching);
+            }
             self.withhold_erased(&mut matching, &mut report);
             // A section that was stored around a withheld sentence is found only now.
             matching.anchor();
@@ -211,6 +263,13 @@ impl<'a> Import<'a> {
         let has_stayed = all.iter().any(|known| known.is_live() && !is_back(known.id));
         let last_batch = all.iter().filter_map(|known| known.trashed_in).max();
         let returns = self.source.is_named() && !has_stayed;
+        all.retain(|known| {
+            !known.has_correction_to_keep()
+                || !self.moved.contains(&Departure {
+                    page,
+                    section: known.id,
+                })
+        });
         all.retain(|known| known.trashed_in.is_none() || (returns && known.trashed_in == last_batch));
         all
     }
@@ -254,7 +313,7 @@ impl<'a> Import<'a> {
         matching.anchor();
     }
 
-    /// Finds the corrected sections that have come here from a missing page, and the erased ones of any other.
+    /// Finds the corrected sections that have come here from another page, and the erased ones of any source.
     fn follow_moved(&self, page: u64, matching: &mut Matching<'_>, report: &mut PageReport) {
         let own = BTreeSet::from_iter(matching.known.iter().map(|known| known.id));
         for (key, row) in self.source_rows().iter().chain(self.erased_elsewhere()) {
@@ -266,10 +325,24 @@ impl<'a> Import<'a> {
             let Some(known) = Known::of_row(self.rows, *key, row, self.now) else {
                 continue;
             };
-            if known.correction == Some(Correction::Erased) {
-                let units = matching.remains_of(&row.place.units);
+            let is_distinct = |units: &[usize]| {
                 let bytes: usize = units.iter().map(|unit| matching.units.text(*unit).len()).sum();
-                if units.len() == row.place.units.len() && (is_missing || bytes >= DISTINCT_BYTES_MIN) {
+                bytes >= DISTINCT_BYTES_MIN
+                    || units
+                        .first()
+                        .is_some_and(|unit| matching.units.heading(*unit) == row.place.heading)
+            };
+            if self.moved.contains(&Departure::of(*key))
+                && known.has_correction_to_keep()
+                && !self.claimed.contains(&known.id)
+                && let Some(run) = matching.find(&row.place.units, None, 0)
+                && is_distinct(&run)
+            {
+                matching.assign(run, known);
+                report.arrived.push(Departure::of(*key));
+            } else if known.correction == Some(Correction::Erased) {
+                let units = matching.remains_of(&row.place.units);
+                if units.len() == row.place.units.len() && (is_missing || is_distinct(&units)) {
                     matching.withhold(&units);
                     report.notices.push(Notice::new(NoticeKind::Withheld, Some(known.id)));
                 }

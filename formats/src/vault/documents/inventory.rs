@@ -10,6 +10,7 @@ use waggle_domain::graph::section::{Place, Presence, page_of, unnamed_source};
 use waggle_domain::state::tables::typed::TenantRows;
 
 use super::Source;
+use super::known::Known;
 use crate::vault::document_path;
 use crate::vault::freeform::{Origin, digest};
 
@@ -182,6 +183,17 @@ impl Inventory {
         let sections = self.pages.values().flat_map(|page| &page.sections);
         sections.filter(|id| rows.awaits_vector(Item::Memory(**id))).count()
     }
+}
+
+/// The pages in which somebody has corrected or pinned a section.
+pub fn corrected_pages(rows: TenantRows<'_>, source: &Source, now: Millis) -> BTreeSet<u64> {
+    let mut pages = BTreeSet::new();
+    for (key, row) in rows.sections(&source.project_key(), Some(source.digest()), None) {
+        if Known::of_row(rows, key, &row, now).is_some_and(|known| known.has_correction_to_keep()) {
+            pages.insert(key.page);
+        }
+    }
+    pages
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -97,6 +97,11 @@ impl Known {
         self.correction.is_none() && !self.is_pinned()
     }
 
+    /// It is corrected or pinned, and its page had it at the last import. An erased one holds for all pages from where it is.
+    pub(super) fn has_correction_to_keep(&self) -> bool {
+        !self.is_plain() && !self.is_outgrown() && self.correction != Some(Correction::Erased)
+    }
+
     pub(super) fn is_outgrown(&self) -> bool {
         self.row
             .as_ref()

@@ -21,7 +21,7 @@
 // a8da51e2adab05ec get_usage
 // 36e5796aca0943e3 handoff
 // 31c60d886e0a077f import_file
-// a2df8900c861ec7b import_pages
+// 0a2242c7a50258ae import_pages
 // 76f46d2938b57763 invite
 // 9b89de51a2cd7c52 list_approvals
 // 82b081c8a62db1c7 list_audit_events
@@ -35,7 +35,7 @@
 // fd874897548aa35e list_keys
 // 02dd7aa1396b5752 list_names
 // a0d85d47980080e8 list_own_projects
-// 23371f3451d2d531 list_pages
+// ec12bd7946cc30f9 list_pages
 // c0d66f2059a5026e list_people
 // 0fb13a4cf49fcc8b list_projects
 // daac8d8de6a5d43d list_sections
@@ -1305,6 +1305,10 @@ export interface components {
             recalls: number;
             writes: number;
         };
+        DepartedSection: {
+            page: string;
+            section: string;
+        };
         DuplicatePair: {
             a: components["schemas"]["BriefNode"];
             b: components["schemas"]["BriefNode"];
@@ -1815,8 +1819,10 @@ export interface components {
             truncated: boolean;
         };
         PageImported: {
+            arrived?: components["schemas"]["DepartedSection"][];
             conflicts?: components["schemas"]["VaultConflict"][];
             created?: number;
+            departed?: components["schemas"]["DepartedSection"][];
             has_copy?: boolean;
             is_draft?: boolean;
             path: string;
@@ -1828,6 +1834,7 @@ export interface components {
             warnings?: string[];
         };
         Pages: {
+            corrected?: string[];
             gone: string[];
             pages: components["schemas"]["StoredPage"][];
             pending_vectors: number;
@@ -3733,6 +3740,10 @@ export interface operations {
                     folder?: string;
                     missing?: string[];
                     modified_at?: string | null;
+                    moved?: {
+                        page: string;
+                        section: string;
+                    }[];
                     project: string;
                     source?: string;
                 };

@@ -11,6 +11,7 @@ use waggle_formats::vault::FILE_BYTES_MAX;
 use waggle_formats::vault::documents::{compact, has_words};
 
 use super::program::{self, Ending};
+use super::text_boxes::unboxed_copy;
 
 const INPUT_BYTES_MAX: u64 = 100 << 20;
 /// Embedded pictures and the padding of tables are much of what a converter writes.
@@ -70,7 +71,13 @@ impl Converter {
             // In the order in which it was written. Otherwise a table comes column by column, and no row keeps its values.
             Self::PdfToText => command.args(["-raw", "-enc", "UTF-8", "-eol", "unix", "-", "-"]),
         };
-        command.stdin(file);
+        let copy = match self {
+            Self::Pandoc("docx" | "odt") => {
+                unboxed_copy(place).map_err(|error| anyhow::anyhow!("was not converted: {error}"))?
+            }
+            _ => None,
+        };
+        command.stdin(copy.unwrap_or(file));
         let ending = program::run(command, TIME_MAX, OUTPUT_BYTES_MAX);
         let output = match ending.map_err(|error| anyhow::anyhow!("was not converted: {name} {error}"))? {
             Ending::Done(output) => output,

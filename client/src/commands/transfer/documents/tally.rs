@@ -44,6 +44,8 @@ struct Page {
     refusal: String,
     warnings: Vec<String>,
     conflicts: Vec<Value>,
+    departed: Vec<Value>,
+    arrived: Vec<Value>,
 }
 
 #[derive(Default)]
@@ -54,7 +56,10 @@ pub(super) struct Tally {
     pub(super) batch: Option<u64>,
     pub(super) pending_vectors: u64,
     pub(super) unnamed_pages: u64,
-    dry_run: bool,
+    /// The corrected sections that have left a page, and those that another has taken.
+    pub(super) departed: Vec<Value>,
+    pub(super) arrived: Vec<Value>,
+    pub(super) dry_run: bool,
     counts: BTreeMap<&'static str, u64>,
     pages: u64,
     removed: Vec<String>,
@@ -108,6 +113,8 @@ impl Tally {
                 continue;
             }
             self.pages += 1;
+            self.departed.extend(page.departed);
+            self.arrived.extend(page.arrived);
             self.add("nodes_created", page.created + page.returned);
             self.add("nodes_updated", page.updated);
             self.add("nodes_removed", page.removed);

@@ -8,14 +8,12 @@ use waggle_domain::graph::section::{Place, Presence, SectionKey, SectionRow};
 use waggle_domain::state::sections::{Ending, Revision};
 
 use super::{Section, Writer, update_of};
-use crate::vault::documents::import::NoticeKind;
+use crate::vault::documents::import::{Departure, NoticeKind};
 use crate::vault::documents::inventory::origin_of;
 use crate::vault::documents::known::{Correction, Known, is_pinned};
 
 /// The longest chain of replacements that is followed.
 const SUCCESSORS_MAX: usize = 1_000;
-/// The requests of one import are this close together. An older copy of a text is a section in its own right.
-const MOVE_MILLIS_MAX: i64 = 60 * 60 * 1_000;
 
 impl Writer<'_, '_> {
     /// The file has changed this very section.
@@ -23,6 +21,7 @@ impl Writer<'_, '_> {
         if !self.import.source.is_named() {
             return self.replace_without_source(known, section);
         }
+        self.note_departure(known);
         match (known.correction, &known.memory) {
             (None, Some(memory)) => self.revise(known, memory, section, true),
             (Some(Correction::Edited), Some(memory)) => {
@@ -104,9 +103,7 @@ impl Writer<'_, '_> {
 
     /// The file no longer has this section.
     pub(super) fn drop_section(&mut self, known: &Known) {
-        if let Some(copy) = self.moved_copy(known) {
-            return self.take_place_of(known, &copy);
-        }
+        self.note_departure(known);
         let Some(memory) = &known.memory else {
             return self.outgrow(known);
         };
@@ -134,55 +131,14 @@ impl Writer<'_, '_> {
         self.report.updated += 1;
     }
 
-    /// The section of another page that has just been stored with the text of a corrected one, as when a page is split.
-    fn moved_copy(&self, known: &Known) -> Option<Known> {
-        let import = &*self.import;
-        if !import.source.is_named() || known.is_outgrown() || known.trashed_in.is_some() {
-            return None;
+    /// Another page may have its text now, which only the caller can find out.
+    fn note_departure(&mut self, known: &Known) {
+        if let Some((key, _)) = &known.row
+            && self.import.source.is_named()
+            && known.has_correction_to_keep()
+        {
+            self.report.departed.push(Departure::of(*key));
         }
-        let corrected_at = match (known.correction?, &known.memory) {
-            (_, Some(memory)) => memory.updated_at,
-            (Correction::Deleted, None) => import.rows.tombstone(known.id)?.deleted_at,
-            _ => return None,
-        };
-        let since = corrected_at.max(import.now.plus(-MOVE_MILLIS_MAX));
-        for (key, row) in import.source_rows() {
-            if (row.place.heading, &row.place.units) == (known.place.heading, &known.place.units)
-                && !import.claimed.contains(&key.memory)
-                && !import.missing.contains(&key.page)
-                && let Some(copy) = Known::of_row(import.rows, *key, row, import.now)
-                && copy.is_live()
-                && copy.is_plain()
-                && copy.memory.as_ref().is_some_and(|memory| memory.recorded_at > since)
-            {
-                return Some(copy);
-            }
-        }
-        None
-    }
-
-    fn take_place_of(&mut self, known: &Known, copy: &Known) {
-        let (Some(stored), Some((key, row))) = (&copy.memory, &copy.row) else {
-            return;
-        };
-        let outgrown = SectionRow {
-            presence: Presence::Outgrown,
-            ..row.clone()
-        };
-        self.next.removed.push(copy.id);
-        self.next.rows.push((*key, Some(outgrown)));
-        self.report.removed += 1;
-        let Some(memory) = &known.memory else {
-            return self.keep_row(known, copy.place.clone());
-        };
-        let mut all = facts::without(&memory.tags);
-        all.retain(|tag| !tags::is_of_document(tag));
-        all.extend(stored.tags.iter().filter(|tag| tags::is_of_document(tag)).cloned());
-        all.sort();
-        let mut update = update_of(self.import, memory);
-        update.tags = Some(all);
-        self.next.revised.push(Revision { update, evidence: None });
-        self.report.updated += 1;
     }
 
     /// Its text would come back as the file has it, and without a correction, unless somebody erases it in the trash.

@@ -3,15 +3,16 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::scope::namespace_of;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::policy::Policies;
 use waggle_domain::state::sections::ChangeSections;
 use waggle_formats::redaction::{self, covers};
-use waggle_formats::vault::documents::{Import, Page, PagePlan, Source, is_draft};
+use waggle_formats::vault::documents::{Departure, Import, Page, PagePlan, Source, is_draft};
 use waggle_proto::wire::import_pages_reply::{Notice, Result as PageResult};
 use waggle_proto::wire::import_pages_request::File;
-use waggle_proto::wire::{ImportPagesReply, ImportPagesRequest};
+use waggle_proto::wire::{ImportPagesReply, ImportPagesRequest, SectionDeparture};
 
 use crate::call::Call;
 use crate::engine::Engine;
@@ -90,6 +91,7 @@ async fn plan(
             let mut import = Import::new(rows, &source, &author, now);
             if source.is_named() {
                 import.missing = request.missing.iter().copied().collect();
+                import.moved = request.moved.iter().map(departure_of).collect::<Result<_, _>>()?;
             } else {
                 import.modified_at = request.modified_at.map(Millis);
             }
@@ -162,7 +164,26 @@ fn result_of(planned: Result<PagePlan, String>) -> (PageResult, Vec<ChangeSectio
         has_copy: report.has_copy,
         warnings: report.warnings,
         notices: notices.collect(),
+        departed: report.departed.into_iter().map(message_of).collect(),
+        arrived: report.arrived.into_iter().map(message_of).collect(),
         ..PageResult::default()
     };
     (result, commands)
+}
+
+fn departure_of(message: &SectionDeparture) -> Result<Departure, CallError> {
+    let Ok(bytes) = message.section.as_slice().try_into() else {
+        return Err(CallError::invalid("moved", "an ID has 16 bytes"));
+    };
+    Ok(Departure {
+        page: message.page,
+        section: MemoryId::from_bytes(bytes),
+    })
+}
+
+fn message_of(departure: Departure) -> SectionDeparture {
+    SectionDeparture {
+        page: departure.page,
+        section: departure.section.bytes().to_vec(),
+    }
 }

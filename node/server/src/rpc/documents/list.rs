@@ -6,7 +6,7 @@ use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::section::Place;
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_formats::vault::documents::{Inventory, Source, sources};
+use waggle_formats::vault::documents::{Inventory, Source, corrected_pages, sources};
 use waggle_proto::wire::list_sources_reply::{Page, Source as Listed};
 use waggle_proto::wire::{self, ListSourcesReply, ListSourcesRequest};
 
@@ -32,7 +32,7 @@ pub(in crate::rpc) async fn handle(
         keys.retain(|key| rows.project(key).is_some() && !(is_end_user && key.is_empty()));
         Ok(match (keys.first(), request.page) {
             (Some(_), Some(page)) => sections_of(rows, &source, page, engine.now(rows)),
-            (Some(_), None) if request.lists_pages => pages_of(rows, &source),
+            (Some(_), None) if request.lists_pages => pages_of(rows, &source, engine.now(rows)),
             _ => sources_of(rows, &keys),
         })
     })
@@ -59,13 +59,16 @@ fn sources_of(rows: TenantRows<'_>, keys: &[String]) -> ListSourcesReply {
     reply
 }
 
-fn pages_of(rows: TenantRows<'_>, source: &Source) -> ListSourcesReply {
+fn pages_of(rows: TenantRows<'_>, source: &Source, now: Millis) -> ListSourcesReply {
     let inventory = Inventory::of(rows, source);
     let mut reply = ListSourcesReply {
         pending_vectors: count(inventory.pending_vectors(rows)),
         unnamed_pages: count(inventory.unnamed_pages),
         ..ListSourcesReply::default()
     };
+    if source.is_named() && !source.folder.is_empty() {
+        reply.corrected.extend(corrected_pages(rows, source, now));
+    }
     for (key, page) in inventory.pages {
         reply.pages.push(Page {
             key,
