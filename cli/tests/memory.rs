@@ -93,7 +93,9 @@ fn a_terminal_gets_sentences_and_a_pipe_the_record() {
         ("person add Ana", "Added Ana, who is in no group."),
         ("person edit Ana --groups legal", "Changed Ana, who is in legal."),
         ("person edit Ana --groups hr --verbose", "ID "),
+        ("person demote Ana", "Ana was not promoted"),
         ("person remove Ana", "Removed Ana."),
+        ("person add ana", "warning: somebody else is called"),
         ("project rename sales revenue", "The name \"revenue\" now leads"),
     ] {
         let said = at_terminal(&Vec::from_iter(command.split(' ').chain(["--tenant-id", "dev"])));

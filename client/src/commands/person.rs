@@ -1,8 +1,10 @@
 //! `waggle person`: the people and services of a tenant.
 
+use std::io::IsTerminal as _;
+
 use crate::client::{Client, ClientArgs, variable_text};
 use crate::failure::{self, Failure};
-use crate::output::{Detail, OutputArgs, decode, row, table};
+use crate::output::{Detail, OutputArgs, decode, print_error, row, table};
 use anyhow::Result;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -217,6 +219,28 @@ fn invite(client: &Client, tenant: &str, args: &Invite) -> Result<()> {
     })
 }
 
+fn set_promoted(client: &Client, tenant: &str, args: &Named, promotes: bool) -> Result<()> {
+    let id = find(client, tenant, &args.person)?;
+    let team = client
+        .get(&format!("/api/admin/team?tenant_id={tenant}"))
+        .unwrap_or_default();
+    let was_promoted = team["administrators"].as_array().map(|all| all.contains(&json!(id)));
+    let path = format!("/api/admin/team/administrators/{id}?tenant_id={tenant}");
+    let response = if promotes {
+        client.put(&path, &json!({}))?
+    } else {
+        client.delete(&path)?
+    };
+    let name = &args.person;
+    let is_unchanged = was_promoted == Some(promotes) && std::io::stdout().is_terminal();
+    args.common.output.show(&response, || match (promotes, is_unchanged) {
+        (true, true) => format!("{name} is an administrator already, so nothing changed.\n"),
+        (false, true) => format!("{name} was not promoted, so nothing changed.\n"),
+        (true, false) => "Promoted. It counts from their next sign-in.\n".to_owned(),
+        (false, false) => "Demoted. A key that has admin scopes itself keeps them.\n".to_owned(),
+    })
+}
+
 pub fn run(verb: &Verb) -> Result<()> {
     let (Verb::List(common)
     | Verb::Add(Add { common, .. })
@@ -229,23 +253,8 @@ pub fn run(verb: &Verb) -> Result<()> {
     let path_of = |person: &str| find(&client, tenant, person).map(|id| format!("{PATH}/{id}?tenant_id={tenant}"));
     let mut response = match verb {
         Verb::Invite(args) => return invite(&client, tenant, args),
-        Verb::Promote(Named { person, .. }) | Verb::Demote(Named { person, .. }) => {
-            let path = format!(
-                "/api/admin/team/administrators/{}?tenant_id={tenant}",
-                find(&client, tenant, person)?
-            );
-            let (response, outcome) = match verb {
-                Verb::Promote(_) => (
-                    client.put(&path, &json!({}))?,
-                    "Promoted. It counts from their next sign-in.\n",
-                ),
-                _ => (
-                    client.delete(&path)?,
-                    "Demoted. A key that has admin scopes itself keeps them.\n",
-                ),
-            };
-            return common.output.show(&response, || outcome.to_owned());
-        }
+        Verb::Promote(args) => return set_promoted(&client, tenant, args, true),
+        Verb::Demote(args) => return set_promoted(&client, tenant, args, false),
         Verb::List(_) => {
             let (response, mut people) = list(&client, tenant)?;
             // A gateway of an earlier release has no such route.
@@ -281,6 +290,9 @@ pub fn run(verb: &Verb) -> Result<()> {
         Verb::Remove(remove) => client.delete(&path_of(&remove.person)?)?,
     };
     let people: [Person; 1] = [decode(&response)?];
+    if matches!(verb, Verb::Add(_) | Verb::Edit(Edit { name: Some(_), .. })) && std::io::stderr().is_terminal() {
+        warn_of_namesake(&client, tenant, &people[0]);
+    }
     let said = summary(verb, &people[0]).unwrap_or_else(|| people_table(&people));
     let Verb::Remove(Remove { erase: true, .. }) = verb else {
         return common.output.show(&response, || said);
@@ -293,6 +305,18 @@ pub fn run(verb: &Verb) -> Result<()> {
         .output
         .show(&response, || said + &super::erase::summary(&report))?;
     super::erase::check(&report)
+}
+
+fn warn_of_namesake(client: &Client, tenant: &str, Person { id, name, .. }: &Person) {
+    let (_, all) = list(client, tenant).unwrap_or_default();
+    if all
+        .iter()
+        .any(|other| other.id != *id && other.name.to_lowercase() == name.to_lowercase())
+    {
+        print_error(&format!(
+            "warning: somebody else is called {name:?} too; `waggle person edit {id} --name NAME` tells them apart"
+        ));
+    }
 }
 
 /// What happened to a person, if a terminal is to be told.

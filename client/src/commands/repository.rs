@@ -1,5 +1,7 @@
 //! The list of the projects that a tenant shares, with their descriptions and other names. `waggle project` changes it.
 
+use std::io::IsTerminal as _;
+
 use anyhow::Result;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -183,6 +185,12 @@ pub(super) fn change_and_show(common: &Common, change: &Change<'_>) -> Result<()
                 "Stored"
             };
             format!("{verb} the description of {name:?}.\n")
+        }
+        Change::Remove(names) if std::io::stdout().is_terminal() => {
+            format!(
+                "Took {} off the list. What is stored stays, and so do any members.\n\n{text}",
+                names.join(", ")
+            )
         }
         _ => text,
     })

@@ -132,7 +132,7 @@ pub(super) fn findings(report: &Value) -> String {
         };
     }
     if let Some(sources) = report["sources"].as_array() {
-        text += "These sources of documents belong to their projects, and stay without the importer's name:\n";
+        text += "These sources of documents belong to their projects, and stay without that person's name and edits:\n";
         let rows = sources
             .iter()
             .map(|source| vec![cell(&source["project"]), cell(&source["source"])]);
