@@ -171,3 +171,30 @@ fn a_correction_does_not_move_to_a_few_equal_words_under_another_heading() {
     shard.import(&[("a.md", "# Owner\nBen.\n"), ("b.md", "# Budget\nOpen.\n")]);
     assert_eq!(shard.texts(), ["a.md › Owner\nBen.", "b.md › Budget\nOpen."]);
 }
+
+#[test]
+fn an_erased_section_stays_out_with_other_emphasis_punctuation_or_case() {
+    for spelling in ["**25** days.", "25 Days!", "25, days"] {
+        let mut shard = Shard::new("wiki");
+        shard.import(&[("a.md", OLD)]);
+        shard.erase(&shard.with("25"));
+        let copy = format!("# Days\nWe have {spelling}");
+        shard.import(&[("a.md", &OLD.replace("25 days.", spelling)), ("b.md", &copy)]);
+        assert_eq!(shard.texts(), [PETS], "{spelling}");
+    }
+}
+
+#[test]
+fn the_report_names_a_deletion_and_a_pin_that_end_with_their_sections() {
+    let mut shard = Shard::new("wiki");
+    let rest = "# Bicycles\nUse the shed.\n";
+    shard.import(&[("a.md", &format!("{OLD}{rest}"))]);
+    shard.delete(&shard.with("25"));
+    shard.pin(&shard.with("Dogs"));
+    let said = notices(&shard.import(&[("a.md", rest)]));
+    assert!(
+        said.contains(&NoticeKind::CorrectionEnded) && said.contains(&NoticeKind::PinEnded),
+        "{said:?}"
+    );
+    assert_eq!(notices(&shard.import(&[("a.md", rest)])), []);
+}

@@ -77,15 +77,19 @@ pub(crate) fn conflict_of(path: &str, notice: Notice) -> VaultConflict {
         ),
         "correction_ended" => (
             "correction_ended",
-            "somebody had corrected this section; the file has changed it since, and wins",
+            "somebody had corrected or deleted a section; the file has changed or dropped it since, and wins",
         ),
         "correction_kept" => (
             "correction_kept",
             "the file has changed a section that this note replaced; the note stays, because it replaces others too",
         ),
+        "pin_ended" => (
+            "pin_ended",
+            "a pinned section is no longer in the file, and went to the trash",
+        ),
         _ => (
             "erased",
-            "was deleted or erased, and stays out while the file has that text",
+            "a section was deleted or erased, and stays out while the file has that text",
         ),
     };
     VaultConflict {

@@ -107,3 +107,23 @@ async fn a_text_box_is_read_once_after_its_paragraph() -> Result<()> {
     assert_eq!(office.texts().await?, expected);
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_table_keeps_its_header_and_a_footnote_its_heading() -> Result<()> {
+    let office = Office::start().await?;
+    office.write(
+        "a.md",
+        "# Days\n\nWe have 25.^[Except interns.]\n\n# Lunch\n\n|City|Rate|\n|-|-|\n|Oslo|90|\n",
+    )?;
+    std::fs::create_dir(office.path("wiki"))?;
+    let mut expected = Vec::new();
+    for file in ["a.docx", "a.odt"] {
+        let (code, _, errors) = attempt(office.command("pandoc", &format!("a.md -o wiki/{file}"))).await?;
+        ensure!(code == 0, "{errors}");
+        expected.push(format!("{file} › Days\nWe have 25.[^1]\n\n[^1]: Except interns."));
+        expected.push(format!("{file} › Lunch\n| City | Rate |\n|---|---|\n| Oslo | 90 |"));
+    }
+    office.import("wiki").await?;
+    assert_eq!(office.texts().await?, expected);
+    Ok(())
+}

@@ -84,9 +84,10 @@ fn of_source(report: &Value) -> String {
     let mut lines = Vec::new();
     lines.extend(listed("removed_pages").map(|path| format!("to the trash: {}", cell(path))));
     lines.extend(listed("returned_pages").map(|path| format!("back from the trash: {}", cell(path))));
-    lines.extend(
-        listed("renamed_pages").map(|page| format!("renamed: {} to {}", cell(&page["from"]), cell(&page["to"]))),
-    );
+    // A page that returns from the trash under another name is listed above.
+    for page in listed("renamed_pages").filter(|page| page["from"].is_string()) {
+        lines.push(format!("renamed: {} to {}", cell(&page["from"]), cell(&page["to"])));
+    }
     for conflict in listed("conflicts").filter(|_| report["source"].is_string()) {
         let correction = conflict["current"].as_str().map(|text| {
             let own = text
@@ -97,7 +98,12 @@ fn of_source(report: &Value) -> String {
                 .chars()
                 .take(QUOTED_CHARS_MAX)
                 .collect();
-            format!(" (the correction: {start:?})")
+            let what = if conflict["reason"] == "pin_ended" {
+                "its text"
+            } else {
+                "the correction"
+            };
+            format!(" ({what}: {start:?})")
         });
         let [path, hint] = ["path", "hint"].map(|name| cell(&conflict[name]));
         lines.push(format!("{path}: {hint}{}", correction.unwrap_or_default()));

@@ -44,6 +44,8 @@ pub enum NoticeKind {
     CorrectionEnded,
     /// It has changed a section whose replacement also stands for others, and so stays.
     CorrectionKept,
+    /// It has dropped a pinned section.
+    PinEnded,
 }
 
 impl NoticeKind {
@@ -54,6 +56,7 @@ impl NoticeKind {
             Self::BothChanged => "both_changed",
             Self::CorrectionEnded => "correction_ended",
             Self::CorrectionKept => "correction_kept",
+            Self::PinEnded => "pin_ended",
         }
     }
 }
@@ -318,7 +321,11 @@ impl<'a> Import<'a> {
         let own = BTreeSet::from_iter(matching.known.iter().map(|known| known.id));
         for (key, row) in self.source_rows().iter().chain(self.erased_elsewhere()) {
             let is_missing = self.missing.contains(&key.page);
-            let is_here = row.place.units.iter().all(|digest| matching.has(*digest));
+            let is_here = row
+                .place
+                .units
+                .iter()
+                .all(|digest| matching.alike(*digest).next().is_some());
             if key.page == page || !is_here || own.contains(&key.memory) {
                 continue;
             }
@@ -370,7 +377,8 @@ impl<'a> Import<'a> {
             }
             let id = known.id;
             let mut units = matching.remains_of(&known.place.units);
-            let is_whole = units.len() == known.place.units.len();
+            let is_whole =
+                units.len() == known.place.units.len() && known.place.units.iter().all(|digest| matching.has(*digest));
             // The site that erased it knew which sentences could be stored again.
             units.retain(|unit| !stored.contains(&essence(matching.units.all[*unit].digest)));
             if !units.is_empty() && (is_whole || !self.rows.is_erased(ErasedId::of_searched_section(id))) {

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::known::{Correction, Known};
-use super::units::{Units, essence};
+use super::units::{Units, essence, spellings};
 
 /// The distance between the positions of a new page's sections.
 const POSITION_GAP: u64 = 1 << 32;
@@ -68,6 +68,14 @@ impl<'a> Matching<'a> {
     /// Whether the page has a unit with this text.
     pub(super) fn has(&self, digest: u64) -> bool {
         self.by_essence.contains_key(&essence(digest))
+    }
+
+    /// The units with its words, whatever their emphasis, punctuation and case.
+    pub(super) fn alike(&self, digest: u64) -> impl Iterator<Item = usize> {
+        self.by_essence
+            .range(spellings(digest))
+            .flat_map(|(_, units)| units)
+            .copied()
     }
 
     pub(super) fn unsettled(&self) -> Vec<usize> {
@@ -142,15 +150,16 @@ impl<'a> Matching<'a> {
         None
     }
 
-    /// A free unit for each of these digests that the page still has, in whatever order.
+    /// A free unit for each of these digests whose words the page still has, in whatever order.
     pub(super) fn remains_of(&self, digests: &[u64]) -> Vec<usize> {
         let mut found: Vec<usize> = Vec::new();
         for digest in digests {
-            let equal = self.by_essence.get(&essence(*digest)).into_iter().flatten().copied();
+            let equal = self.alike(*digest);
             let unused = equal.filter(|unit| self.is_free(*unit) && !found.contains(unit));
             // Of equal sentences, the one beside the last is meant.
             let last = found.last().copied().unwrap_or(0);
-            found.extend(unused.min_by_key(|unit| unit.abs_diff(last + 1)));
+            let differs = |unit: usize| essence(self.units.all[unit].digest) != essence(*digest);
+            found.extend(unused.min_by_key(|unit| (differs(*unit), unit.abs_diff(last + 1))));
         }
         found
     }

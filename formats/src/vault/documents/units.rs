@@ -1,6 +1,6 @@
 //! A page as a row of units, and the sections that runs of them make. A unit is a sentence, a table's row or a line of code.
 
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::graph::section::{Place, sentences};
@@ -12,6 +12,8 @@ use crate::vault::parts::cut;
 
 const STARTS_BLOCK: u64 = 1;
 const ENDS_BLOCK: u64 = 2;
+/// Only these bits of a digest depend on emphasis, punctuation and case, so an erased unit is known by the others.
+const SPELLING: u64 = 0xffff;
 /// A frame takes at most this much of a section's room, so that a wide table's parts still have rows.
 const FRAME_BYTES_COUNTED: usize = TEXT_BYTES_MAX / 2;
 /// A longer frame is not repeated.
@@ -29,7 +31,20 @@ pub(super) fn digest_of_sentence(text: &str) -> u64 {
 }
 
 pub(super) fn digest_of_line(text: &str) -> u64 {
-    essence(Fingerprint::of("unit", text).0 & Place::UNIT_MASK)
+    let lower = text.to_lowercase();
+    let mut words = Vec::from_iter(lower.split(|c: char| !c.is_alphanumeric()));
+    words.retain(|word| !word.is_empty());
+    if words.is_empty() {
+        words.push(text);
+    }
+    let of_words = Fingerprint::of("words", &words.join(" ")).0 & !SPELLING;
+    let of_spelling = Fingerprint::of("unit", text).0 & SPELLING;
+    essence((of_words | of_spelling) & Place::UNIT_MASK)
+}
+
+/// The digests of the units that have the same words.
+pub(super) const fn spellings(digest: u64) -> RangeInclusive<u64> {
+    (digest & !SPELLING)..=(digest | SPELLING)
 }
 
 /// The digest of the innermost heading in a label.

@@ -1,6 +1,6 @@
 //! Reads Word, OpenDocument, HTML and PDF files through programs on this machine.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::Path;
 use std::time::Duration;
@@ -89,10 +89,54 @@ impl Converter {
         let text = compact(&String::from_utf8(output).context("was not converted to text")?);
         ensure!(has_words(&text), NoText);
         Ok(match self {
-            Self::Pandoc(_) => text,
+            Self::Pandoc(_) => with_footnotes_in_place(&with_table_headers(&text)),
             Self::PdfToText => dehyphenated(&text),
         })
     }
+}
+
+/// pandoc writes an empty header where a file marks none, as most do not. The first row then heads each part of a long table.
+fn with_table_headers(text: &str) -> String {
+    let mut blocks = Vec::new();
+    for block in text.split("\n\n") {
+        let mut lines = Vec::from_iter(block.split('\n'));
+        if let [header, rule, first, ..] = lines[..]
+            && header.chars().all(|c| c == '|' || c == ' ')
+            && (rule.starts_with("|-") || rule.starts_with("|:"))
+            && first.starts_with('|')
+        {
+            lines[0] = lines.remove(2);
+        }
+        blocks.push(lines.join("\n"));
+    }
+    blocks.join("\n\n")
+}
+
+/// pandoc writes footnotes at the end, where they would seem to belong to the last heading.
+fn with_footnotes_in_place(text: &str) -> String {
+    let mut body = text;
+    let mut notes = BTreeMap::new();
+    while let Some((before, note)) = body.rsplit_once("\n\n[^")
+        && let Some((number, rest)) = note.split_once("]:")
+        && number.parse::<u32>().is_ok()
+        && !notes.contains_key(number)
+        && rest
+            .lines()
+            .skip(1)
+            .all(|line| line.is_empty() || line.starts_with(' '))
+    {
+        notes.insert(number, format!("[^{}", note.trim_end()));
+        body = before;
+    }
+    let mut blocks = Vec::new();
+    for block in body.split("\n\n") {
+        blocks.push(block.to_owned());
+        for (number, _) in block.split("[^").skip(1).filter_map(|rest| rest.split_once(']')) {
+            blocks.extend(notes.remove(number));
+        }
+    }
+    blocks.extend(notes.into_values());
+    blocks.join("\n\n")
 }
 
 /// Joins the words that the end of a line divides. One that has the hyphen elsewhere in the text keeps it.

@@ -1,4 +1,5 @@
 //! pandoc drops the text boxes of Word and OpenDocument files, so it gets a copy in which their text follows their paragraph.
+//! It also drops the header rows of an OpenDocument table, which are ordinary rows there.
 
 use std::fs::File;
 use std::io::{Read as _, Seek as _, Write as _};
@@ -23,10 +24,11 @@ const BOXES: [&str; 5] = [
     "draw:rect",
     "draw:ellipse",
 ];
+const HEADER_ROWS: &str = "table:table-header-rows";
 /// No paragraph is read inside these.
 const ANCHORS: [&str; 6] = ["w:p", "text:p", "text:h", "draw:frame", "draw:g", "draw:a"];
 
-/// `None` if the file has no text box, or is no archive, which pandoc then reports.
+/// `None` if the file has neither, or is no archive, which pandoc then reports.
 pub(super) fn unboxed_copy(place: &Path) -> Result<Option<File>> {
     let Ok(mut archive) = ZipArchive::new(File::open(place)?) else {
         return Ok(None);
@@ -48,7 +50,7 @@ pub(super) fn unboxed_copy(place: &Path) -> Result<Option<File>> {
         XML_BYTES_MAX >> 20
     );
     let xml = String::from_utf8_lossy(&bytes);
-    if !BOXES.iter().any(|name| xml.contains(name)) {
+    if !BOXES.iter().any(|name| xml.contains(name)) && !xml.contains(HEADER_ROWS) {
         return Ok(None);
     }
     let mut copy = ZipWriter::new(tempfile::tempfile()?);
@@ -109,6 +111,8 @@ fn unboxed(xml: &str) -> Result<String> {
                 }
                 flow.has_choice = true;
             }
+            Event::Start(tag) if tag.name().0 == HEADER_ROWS => {}
+            Event::End(tag) if tag.name().0 == HEADER_ROWS => {}
             // A heading in a box is none for the text after that.
             Event::Empty(tag) if !outer.is_empty() && tag.name().0 == "w:pStyle" => {}
             Event::Start(tag) if !outer.is_empty() && tag.name().0 == "text:h" => flow.xml.push_str("<text:p>"),

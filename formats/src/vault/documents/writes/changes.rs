@@ -105,11 +105,17 @@ impl Writer<'_, '_> {
     pub(super) fn drop_section(&mut self, known: &Known) {
         self.note_departure(known);
         let Some(memory) = &known.memory else {
+            if self.import.source.is_named() && known.correction == Some(Correction::Deleted) && !known.is_outgrown() {
+                self.notice(NoticeKind::CorrectionEnded, known.id, None, None);
+            }
             return self.outgrow(known);
         };
         if self.import.source.is_named() {
             if known.correction == Some(Correction::Edited) {
                 self.notice(NoticeKind::CorrectionEnded, known.id, Some(memory), None);
+            }
+            if known.is_pinned() {
+                self.notice(NoticeKind::PinEnded, known.id, Some(memory), None);
             }
             return self.remove(known);
         }
