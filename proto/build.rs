@@ -37,8 +37,10 @@ fn main() -> io::Result<()> {
                 "#[serde(deny_unknown_fields)]",
             );
         }
-        // prost stops deriving these once a message contains a list of messages. The first three were released with them.
+        // prost stops deriving these once a message contains a list of messages. The first five were released with them.
         for message in [
+            "DeleteMemoryReply",
+            "EmbedRequest",
             "Federation.Invitation",
             "Site.Invited",
             "TimelineItem",
@@ -48,7 +50,8 @@ fn main() -> io::Result<()> {
             "Site.Terms",
             "Sharing",
         ] {
-            builder = builder.message_attribute(format!(".waggle.wire.v1.{message}"), "#[derive(Eq, Hash)]");
+            // With a leading dot, the path would also match nested messages, which may have them already.
+            builder = builder.message_attribute(format!("waggle.wire.v1.{message}"), "#[derive(Eq, Hash)]");
         }
         for message in [
             "DocumentSource",

@@ -9,11 +9,22 @@ mod generated {
     tonic::include_proto!("waggle.wire.v1");
 }
 
+use std::hash::{Hash, Hasher};
+
 pub use convert::{
     BadField, key_info, key_of, link, link_id, memory, memory_id, move_of_unit, node_info, node_info_of, node_state_of,
     optional_memory_id, placement, placement_of, scope, scope_of, short_hash, unit, unit_of,
 };
 pub use generated::*;
+
+// `DeleteMemoryReply` contains this, and was released with both traits. The scores of its hits prevent a derive, but are never NaN.
+impl Eq for Forgotten {}
+
+impl Hash for Forgotten {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.batch, &self.texts).hash(state);
+    }
+}
 
 #[cfg(test)]
 mod tests {
@@ -23,7 +34,13 @@ mod tests {
 
     #[test]
     fn released_messages_remain_usable_as_keys() {
-        let messages: (federation::Invitation, site::Invited, TimelineItem) = Default::default();
+        let messages: (
+            federation::Invitation,
+            site::Invited,
+            TimelineItem,
+            EmbedRequest,
+            DeleteMemoryReply,
+        ) = Default::default();
         assert_eq!(HashSet::from([messages.clone(), messages]).len(), 1);
     }
 }
