@@ -28,6 +28,8 @@ pub struct Caller {
     pub id: String,
     pub key: String,
     pub urls: [String; 2],
+    /// The arguments that its gateway is too old to know.
+    pub unknown_arguments: &'static [&'static str],
     header: Option<(&'static str, &'static str)>,
     http: reqwest::Client,
 }
@@ -43,6 +45,7 @@ impl Caller {
             id: String::new(),
             key: std::fs::read_to_string(file)?.trim().to_owned(),
             urls: Default::default(),
+            unknown_arguments: &[],
             header: None,
             http: crate::http_builder().build()?,
         };

@@ -102,6 +102,7 @@ async fn a_released_gateway_shows_a_restricted_project_to_nobody() -> Result<()>
 
     let company = Company::start(&cluster.dev).await?;
     let mut behind_old = company.hana.clone();
+    behind_old.unknown_arguments = &["since", "without_session"];
     cluster.gateways[1]
         .trim_end_matches("/mcp")
         .clone_into(&mut behind_old.urls[0]);
