@@ -33,15 +33,34 @@ impl Fixture {
     }
 
     pub(crate) fn restore(&self, source: &str) -> Result<Dev> {
-        let words = "backup restore --data restored --pepper-file data/secrets/pepper \
-                     --cluster-secret-file data/secrets/cluster-secret";
+        let secrets = "--pepper-file data/secrets/pepper --cluster-secret-file data/secrets/cluster-secret";
+        self.run_locally(&format!("backup restore --data restored {secrets} {source}"))?;
+        self.start("restored")
+    }
+
+    /// Runs a command as the administrator, in the fixture's folder. Returns its output.
+    pub(crate) fn run(&self, dev: &Dev, words: &str) -> Result<String> {
+        let url = dev.ready["mcp_url"].as_str().context("mcp_url")?;
+        let key = self.recorded["admin_key"].as_str().context("admin_key")?;
+        self.run_with(words, &[("WAGGLE_URL", url), ("WAGGLE_KEY", key)])
+    }
+
+    /// Runs a command that works on the fixture's directories.
+    pub(crate) fn run_locally(&self, words: &str) -> Result<String> {
+        self.run_with(words, &[(OFFSET_VARIABLE, &self.offset)])
+    }
+
+    fn run_with(&self, words: &str, variables: &[(&str, &str)]) -> Result<String> {
         let done = Command::new(workspace::binary()?)
-            .args(words.split_whitespace().chain(source.split_whitespace()))
-            .env(OFFSET_VARIABLE, &self.offset)
+            .args(words.split_whitespace())
+            .env_clear()
+            .envs(std::env::vars().filter(|(name, _)| name == "PATH"))
+            .env("HOME", self.folder.path())
+            .envs(variables.iter().copied())
             .current_dir(&self.folder)
             .output()?;
         ensure!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
-        self.start("restored")
+        Ok(String::from_utf8(done.stdout)?)
     }
 
     pub(crate) fn person(&self, dev: &Dev, key: &str) -> Result<Site> {

@@ -64,3 +64,8 @@ fn format_6_with_attributes_and_dismissals() {
 fn format_7_with_facts_of_lines_speakers_prompt_links_and_imported_deletions() {
     assert!(replay(include_bytes!("format-7.bin")) > 3_000);
 }
+
+#[test]
+fn format_8_with_forgetting_hidden_spans_owed_erasures_members_and_sections() {
+    assert!(replay(include_bytes!("format-8.bin")) > 3_000);
+}

@@ -33,7 +33,23 @@ else
         echo 'mod lines;' >> proto/tests/record/main.rs
         grep -hv '^use super::convergence' $random/lines.rs "$here/record_lines.rs" > proto/tests/record/lines.rs
     fi
-    LOG=$here/format-$1.bin exec cargo test --workspace --test record -- lines:: removals:: --test-threads 1
+    export LOG=$here/format-$1.bin
+    if [ "$1" -lt 8 ]; then
+        exec cargo test --workspace --test record -- lines:: removals:: --test-threads 1
+    fi
+    # The tests of lines stay in format 7, and its log has them.
+    cat "$here/record_forgetting.rs" >> proto/tests/record/removals.rs
+    mkdir -p formats/tests/record
+    cp formats/tests/documents/{imports,takeover}.rs formats/tests/record
+    sed 's/^use waggle_domain::apply::apply;/use crate::recording as apply;/' formats/tests/documents/shard.rs > formats/tests/record/shard.rs
+    {
+        echo '#![allow(dead_code)] mod imports; mod shard; mod takeover;'
+        echo '#[path = "../pages_support/mod.rs"] mod pages_support;'
+        cat "$here/digest.rs" "$here/record_sections.rs"
+    } > formats/tests/record/main.rs
+    printf '[dev-dependencies.waggle-proto]\nworkspace = true\n[[test]]\nname = "record_sections"\npath = "tests/record/main.rs"\n' >> formats/Cargo.toml
+    cargo test --workspace --test record -- removals:: --test-threads 1
+    exec cargo test --workspace --test record_sections -- --test-threads 1
 fi
 program=$(cargo rustc -p waggle-proto --test record --message-format json-render-diagnostics -- --cfg "format=\"$1\"" -A warnings |
     sed -n 's/.*"executable":"\([^"]*\)".*/\1/p')
