@@ -47,10 +47,11 @@ pub enum Kind {
     PermanentDeath,
     DiskDamage,
     DiskRollback,
+    CancelledDecommission,
 }
 
 impl Kind {
-    pub const ALL: [Self; 32] = [
+    pub const ALL: [Self; 33] = [
         Self::KillOne,
         Self::KillLeader,
         Self::KillMajority,
@@ -83,6 +84,7 @@ impl Kind {
         Self::PermanentDeath,
         Self::DiskDamage,
         Self::DiskRollback,
+        Self::CancelledDecommission,
     ];
 
     pub const fn word(self) -> &'static str {
@@ -119,6 +121,7 @@ impl Kind {
             Self::PermanentDeath => "permanent death",
             Self::DiskDamage => "disk damage",
             Self::DiskRollback => "disk rollback",
+            Self::CancelledDecommission => "cancelled decommission",
         }
     }
 
@@ -252,6 +255,12 @@ pub enum Fault {
     /// The node gives its replicas away; at the end it takes them back, unless it has left by then.
     Decommission {
         node: u64,
+    },
+    /// The node is killed and decommissioned, and is resumed after `cancel_ms`, while leaders promote its replacements. It starts
+    /// again at the end.
+    CancelledDecommission {
+        node: u64,
+        cancel_ms: u64,
     },
     /// Nothing reaches the leader from other nodes, and after `cut_ms` its requests are held, too. After `release_ms`, past
     /// an election, it receives the old responses and nothing else, so it cannot learn of its successor.

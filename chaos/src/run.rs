@@ -131,7 +131,9 @@ fn possible(options: &Options, capabilities: &[Capability]) -> Vec<Kind> {
         .filter(|kind| !kind.needs_repair() || options.kinds.contains(kind))
         // Between nodes there is nothing to cut where there is one.
         .filter(|kind| options.shards > 1 || *kind != Kind::ShardMoves)
-        .filter(|kind| options.nodes > options.replicas() || *kind != Kind::Decommission)
+        .filter(|kind| {
+            options.nodes > options.replicas() || !matches!(kind, Kind::Decommission | Kind::CancelledDecommission)
+        })
         .filter(|kind| options.replicas() >= 5 || *kind != Kind::PartialPartition)
         .filter(|kind| options.nodes > 1 || !(kind.is_wire() || *kind == Kind::LeaderTransfer))
         .collect();

@@ -33,6 +33,11 @@ async fn tenants_that_move_and_a_node_that_leaves_break_no_promise() -> Result<(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_cancelled_decommission_of_a_dead_node_costs_no_voter() -> Result<()> {
+    passes(4, &[Kind::CancelledDecommission]).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_dies_for_good_is_replaced() -> Result<()> {
     passes(5, &[Kind::PermanentDeath]).await
 }

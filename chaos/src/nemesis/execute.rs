@@ -229,6 +229,9 @@ impl<'a> Nemesis<'a> {
                 let node = node.to_string();
                 self.cluster.admin(&["nodes", "decommission", &node, "--json"]).await?;
             }
+            Fault::CancelledDecommission { node, cancel_ms } => {
+                return self.cancel_decommission(*node, *cancel_ms).await;
+            }
             Fault::ReturnDuringRepair { node } => return self.return_during_repair(*node).await,
             Fault::PermanentDeath { node } => self.cluster.node(*node)?.process.kill_for_good()?,
             Fault::DiskDamage { node, percent } => return self.damage(*node, *percent).await,
@@ -338,6 +341,7 @@ impl<'a> Nemesis<'a> {
             }
             Fault::GatewayKill { gateway } => self.cluster.gateway(*gateway)?.process.start()?,
             Fault::Decommission { node } => self.take_back(*node).await?,
+            Fault::CancelledDecommission { node, .. } => self.start_unless_gone(*node).await?,
             _ => {}
         }
         Ok(())

@@ -191,6 +191,10 @@ fn fault(kind: Kind, wishes: &Wishes, dice: &mut Dice) -> Fault {
             percent: dice.between(5, 60),
         },
         Kind::Decommission => Fault::Decommission { node },
+        Kind::CancelledDecommission => Fault::CancelledDecommission {
+            node,
+            cancel_ms: dice.between(0, 400),
+        },
         Kind::HeldResponses => Fault::HeldResponses {
             cut_ms: dice.between(40, 300),
             release_ms: dice.between(2_700, 3_500),

@@ -117,7 +117,7 @@ pub async fn probe(binary: &Path, folder: &Path) -> Vec<Capability> {
     found.push(covered(
         "moves",
         "waggle shard move; with four nodes and more, waggle nodes decommission",
-        &[Kind::ShardMoves, Kind::Decommission],
+        &[Kind::ShardMoves, Kind::Decommission, Kind::CancelledDecommission],
     ));
     let help = async |arguments: &[&str]| run(binary, folder, arguments, Duration::from_secs(20)).await;
     found.push(match help(&["shard", "leader-transfer", "--help"]).await {

@@ -60,29 +60,21 @@ fn improve(
         .replicas
         .iter()
         .find(|replica| replica.state == ReplicaState::Joining && !may_hold(next, replica.node));
-    if let Some(replica) = given_up {
-        return set_state(next, shard.shard, replica.id, ReplicaState::Leaving);
-    }
-    if let Some(stuck) = replaceable(next, health, shard) {
-        return set_state(next, shard.shard, stuck, ReplicaState::Leaving);
-    }
-    let staying: Vec<&Replica> = shard
-        .replicas
-        .iter()
-        .filter(|replica| replica.state != ReplicaState::Leaving && may_hold(next, replica.node))
-        .collect();
-    if staying.len() < wanted {
-        let missing = wanted - staying.len();
-        let mut nodes: Vec<NodeId> = staying.iter().map(|replica| replica.node).collect();
-        let mut added = false;
-        for _ in 0..missing {
-            let Some(node) = best_node(next, health, shard, &nodes) else {
-                break;
-            };
-            nodes.push(node);
-            added |= add_replica(next, shard.shard, node);
+    if let Some(id) = given_up
+        .map(|replica| replica.id)
+        .or_else(|| replaceable(next, health, shard))
+    {
+        set_state(next, shard.shard, id, ReplicaState::Leaving);
+        // Its leader may have made it a voter already, and keeps a leaving voter only while another replica waits. So the replacement
+        // is part of the same change.
+        if let Some(changed) = next.shard(shard.shard).cloned() {
+            add_missing(next, health, &changed, wanted);
         }
-        return added;
+        return true;
+    }
+    let staying = staying(next, shard);
+    if staying.len() < wanted {
+        return add_missing(next, health, shard, wanted);
     }
     if let Some(changed) = repair(next, shard) {
         return changed;
@@ -108,6 +100,32 @@ fn improve(
         Some(id) => set_state(next, shard.shard, id, ReplicaState::Leaving),
         None => false,
     }
+}
+
+fn staying<'s>(placement: &Placement, shard: &'s ShardPlacement) -> Vec<&'s Replica> {
+    let stays = |replica: &&Replica| replica.state != ReplicaState::Leaving && may_hold(placement, replica.node);
+    shard.replicas.iter().filter(stays).collect()
+}
+
+/// Returns whether a node was found for any of the replicas that the shard lacks.
+fn add_missing(next: &mut Placement, health: &dyn Fn(NodeId) -> Health, shard: &ShardPlacement, wanted: usize) -> bool {
+    let mut nodes = Vec::from_iter(staying(next, shard).iter().map(|replica| replica.node));
+    let mut added = false;
+    // A leaving voter stays while a newcomer waits to vote. During a repair in place, a newcomer on a node that cannot take it
+    // would thus keep the damaged replica for good. The node that is being vacated is the better place.
+    let is_vacating = |replica: &Replica| replica.state == ReplicaState::Leaving && may_hold(next, replica.node);
+    let frees_a_node = shard.replicas.iter().any(is_vacating);
+    while nodes.len() < wanted {
+        let Some(node) = best_node(next, health, shard, &nodes) else {
+            break;
+        };
+        if frees_a_node && health(node) != Health::Able {
+            break;
+        }
+        nodes.push(node);
+        added |= add_replica(next, shard.shard, node);
+    }
+    added
 }
 
 /// A replica that cannot come, because its node is lost or has no room for it, while another node could take one.

@@ -55,10 +55,37 @@ impl Nemesis<'_> {
         let Err(problem) = self.cluster.admin(&["nodes", "resume", &node, "--json"]).await else {
             return Ok(());
         };
-        let shown = self.cluster.admin(&["nodes", "show", &node, "--json"]).await?;
-        if shown["node"]["state"] == "gone" {
+        if self.is_gone(&node).await? {
             return Ok(());
         }
         Err(problem)
+    }
+
+    async fn is_gone(&self, node: &str) -> Result<bool> {
+        let shown = self.cluster.admin(&["nodes", "show", node, "--json"]).await?;
+        Ok(shown["node"]["state"] == "gone")
+    }
+
+    pub(super) async fn cancel_decommission(&mut self, node: u64, cancel_ms: u64) -> Result<String> {
+        self.cluster.node(node)?.process.kill_nine()?;
+        let number = node.to_string();
+        // After an earlier decommission has run to its end, the cluster has no node to spare and refuses.
+        if let Err(refusal) = self.cluster.admin(&["nodes", "decommission", &number, "--json"]).await {
+            return Ok(format!(", only killed: {refusal:#}"));
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(cancel_ms)).await;
+        self.take_back(node).await?;
+        Ok(String::new())
+    }
+
+    /// A node that was removed before the cancellation refuses to start.
+    pub(super) async fn start_unless_gone(&mut self, node: u64) -> Result<()> {
+        let is_gone = self.is_gone(&node.to_string()).await.unwrap_or(false);
+        let process = &mut self.cluster.node(node)?.process;
+        if is_gone {
+            process.kill_for_good()
+        } else {
+            process.start()
+        }
     }
 }

@@ -44,17 +44,19 @@ pub fn rebalance(now: &Placement, health: impl Fn(NodeId) -> Health) -> Option<P
         next.version += 1;
         change(&mut next).then_some(next)
     };
-    if let Some((shard, replica)) = unsettled(now) {
+    // Every shard is looked at, because a repair of one shard can wait for another to give up its newcomer.
+    for (shard, replica) in unsettled(now) {
         let voters = shard.replicas.iter().filter(|replica| {
             let votes = replica.state == ReplicaState::Voting;
             votes && may_hold(now, replica.node)
         });
         let cannot_come = matches!(health(replica.node), Health::Lost | Health::Small);
-        let is_given_up = replica.state == ReplicaState::Joining && voters.count() >= wanted && cannot_come;
-        if !is_given_up {
-            return None;
+        if replica.state == ReplicaState::Joining && voters.count() >= wanted && cannot_come {
+            return with(&|next| set_state(next, shard.shard, replica.id, ReplicaState::Leaving));
         }
-        return with(&|next| set_state(next, shard.shard, replica.id, ReplicaState::Leaving));
+    }
+    if unsettled(now).next().is_some() {
+        return None;
     }
     // With too few nodes for three replicas the one copy stays with the node that has proven itself.
     let waits_for_nodes = wanted == 1 && now.replication > 1;
@@ -65,9 +67,9 @@ pub fn rebalance(now: &Placement, health: impl Fn(NodeId) -> Health) -> Option<P
     with(&|next| add_replica(next, shard, to))
 }
 
-/// A replica that joins or leaves, and its shard.
-fn unsettled(placement: &Placement) -> Option<(&ShardPlacement, &Replica)> {
-    placement.shards.iter().find_map(|shard| {
+/// The first replica of each shard that joins or leaves.
+fn unsettled(placement: &Placement) -> impl Iterator<Item = (&ShardPlacement, &Replica)> {
+    placement.shards.iter().filter_map(|shard| {
         let found = shard
             .replicas
             .iter()

@@ -1,8 +1,8 @@
 //! The voters of a shard and its placement: what the placement learns from them, and what the shard's leader does next to
 //! make them what the placement says.
 
-use super::may_hold;
-use crate::cluster::meta::{Placement, Replica, ReplicaState, ShardId};
+use super::{may_hold, wanted_replicas};
+use crate::cluster::meta::{Placement, Replica, ReplicaState, ShardId, ShardPlacement};
 
 /// What the leader of a shard found its membership to be.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,6 +28,10 @@ pub fn with_memberships(now: &Placement, found: &[Membership]) -> Option<Placeme
 
 fn take_in(next: &mut Placement, found: &Membership) -> bool {
     let Membership { shard, voters, members } = found;
+    let needed = match next.shard(*shard) {
+        Some(place) => still_needed(next, place, voters),
+        None => Vec::new(),
+    };
     let Some(place) = next.shards.iter_mut().find(|known| known.shard == *shard) else {
         return false;
     };
@@ -36,6 +40,7 @@ fn take_in(next: &mut Placement, found: &Membership) -> bool {
         let votes = voters.contains(&replica.id);
         replica.state = match replica.state {
             ReplicaState::Joining if votes => ReplicaState::Voting,
+            ReplicaState::Leaving if needed.contains(&replica.id) => ReplicaState::Voting,
             // A newcomer took its place. Counted as a voter it would let another one go if its node was taken back.
             ReplicaState::Voting if !votes => ReplicaState::Joining,
             state => state,
@@ -45,6 +50,55 @@ fn take_in(next: &mut Placement, found: &Membership) -> bool {
         .replicas
         .retain(|replica| replica.state != ReplicaState::Leaving || members.contains(&replica.id));
     place.replicas != before
+}
+
+/// The leaving voters that the placement must take back.
+///
+/// The placement chooses who leaves by what leaders have reported, and a report can be late. A replica that it took for a spare
+/// newcomer may then be a voter already, in the place of one that it still counts on. The leader keeps that voter
+/// ([`kept_voters`]). Left as leaving, it would occupy a node for as long as the other replica stays away, and that may be the only
+/// node for a repair.
+fn still_needed(placement: &Placement, place: &ShardPlacement, voters: &[u64]) -> Vec<u64> {
+    if !has_waiting_replica(place, voters) {
+        return Vec::new();
+    }
+    let mut staying = 0;
+    let mut leaving = Vec::new();
+    for replica in place.replicas.iter().filter(|replica| voters.contains(&replica.id)) {
+        if replica.state == ReplicaState::Leaving {
+            leaving.push(replica.id);
+        } else {
+            staying += 1;
+        }
+    }
+    leaving.truncate(wanted_replicas(placement).saturating_sub(staying));
+    leaving
+}
+
+/// Whether a replica that the placement counts on is not among `voters`.
+fn has_waiting_replica(place: &ShardPlacement, voters: &[u64]) -> bool {
+    let is_waiting = |replica: &Replica| replica.state != ReplicaState::Leaving && !voters.contains(&replica.id);
+    place.replicas.iter().any(is_waiting)
+}
+
+/// The leaving voters that stay beside `staying`, so that the shard keeps as many voters as its replication factor asks for.
+///
+/// A leaving voter goes without a replacement in one case only: no other replica waits to vote, and its node is to keep replicas. That
+/// is a repair in place, whose replacement can start only after the damaged replica has left the same node.
+fn kept_voters(placement: &Placement, place: &ShardPlacement, now: &Leading<'_>, staying: &[u64]) -> Vec<u64> {
+    let is_replacement_due = has_waiting_replica(place, staying);
+    let mut kept = Vec::new();
+    for replica in &place.replicas {
+        let is_leaving_voter = replica.state == ReplicaState::Leaving && now.voters.contains(&replica.id);
+        if is_leaving_voter && (is_replacement_due || !may_hold(placement, replica.node)) {
+            kept.push(replica.id);
+        }
+    }
+    // If only some are needed, those that are known to work stay.
+    kept.sort_by_key(|id| (*id != now.leader, !now.caught_up.contains(id)));
+    let fewest = wanted_replicas(placement).min(now.voters.len());
+    kept.truncate(fewest.saturating_sub(staying.len()));
+    kept
 }
 
 /// What the leader of a shard does next to its membership.
@@ -128,6 +182,7 @@ pub fn step(placement: &Placement, shard: ShardId, now: &Leading<'_>) -> Option<
         voters.retain(|id| !replaced.contains(id));
         voters.extend(ready);
     }
+    voters.extend(kept_voters(placement, wanted, now, &voters));
     voters.sort_unstable();
     let mut before = now.voters.to_vec();
     before.sort_unstable();
@@ -152,5 +207,7 @@ pub fn step(placement: &Placement, shard: ShardId, now: &Leading<'_>) -> Option<
     (!over.is_empty()).then_some(Step::Remove(over))
 }
 
+#[cfg(test)]
+mod simulation;
 #[cfg(test)]
 mod tests;

@@ -149,9 +149,7 @@ fn a_replica_that_cannot_come_gives_way_to_a_node_that_can_take_one() {
         let but_four = |node: NodeId| if node.0 == 4 { health } else { Health::Able };
         let given_up = next(&now, &but_four).expect("node 5 is there");
         let left = on_the_way(&given_up);
-        assert!(left.iter().all(|way| *way == (ReplicaState::Leaving, 4)), "{left:?}");
-        let instead = next(&given_up, &but_four).expect("the shards still need one");
-        assert!(on_the_way(&instead).contains(&(ReplicaState::Joining, 5)));
+        assert_eq!(left, [(ReplicaState::Leaving, 4), (ReplicaState::Joining, 5)].repeat(3));
     }
     let silent = |node: NodeId| if node.0 == 4 { Health::Silent } else { Health::Able };
     assert_eq!(next(&now, &silent), None, "it may be back in a moment");

@@ -261,3 +261,26 @@ fn a_damaged_node_gives_up_all_its_replicas_only_if_the_others_are_sound_and_no_
         assert!(leaving(&placement, &damaged(&placement, 1), false).is_empty());
     }
 }
+
+#[test]
+fn a_repair_in_place_does_not_wait_for_a_dead_spare_node() {
+    let mut placement = settle(cluster(1, 3, &[(2, "b"), (3, "c")]));
+    placement.nodes.push(node(4, "d"));
+    let own = BTreeSet::from_iter(placement.replicas_on(NodeId(3)).map(|(_, replica)| replica.id));
+    let mut monitor = Monitor::default();
+    monitor.answered(NodeId(3), TICK, [ShardId(1)].into(), BTreeSet::new());
+    monitor.reported(NodeId(3), BTreeSet::new(), own);
+    monitor.silent(NodeId(4), TICK, REPAIR_AFTER);
+    let health = |node| {
+        if node == NodeId(4) {
+            Health::Silent
+        } else {
+            Health::Able
+        }
+    };
+
+    let vacating = decide(&placement, &health, &monitor, false).unwrap();
+    assert!(vacating.shards.iter().all(|shard| voters(shard).count() == 2));
+    // A newcomer on node 4 would make the leaders keep the damaged voters.
+    assert_eq!(decide(&vacating, &health, &monitor, false), None);
+}
