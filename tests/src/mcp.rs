@@ -87,7 +87,7 @@ impl Client {
         }
         let mut own = HeaderMap::new();
         for (name, value) in headers {
-            own.insert(HeaderName::from_bytes(name.as_bytes())?, HeaderValue::from_str(value)?);
+            own.append(HeaderName::from_bytes(name.as_bytes())?, HeaderValue::from_str(value)?);
         }
         let response = request
             .headers(own)

@@ -163,12 +163,12 @@ impl Endpoint {
         headers.insert(ACCEPT, HeaderValue::from_static("application/json, text/event-stream"));
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
         headers.remove(TRANSFER_ENCODING);
-        headers.insert(CONTENT_LENGTH, HeaderValue::from(bytes.len()));
+        headers.insert(CONTENT_LENGTH, HeaderValue::from(message.body.len()));
         if matches!(self.inner, Inner::Mcp(_)) {
             headers.remove("mcp-session-id");
             headers.remove("last-event-id");
         }
-        let response = self.pass(Request::from_parts(parts, Body::from(bytes))).await;
+        let response = self.pass(Request::from_parts(parts, Body::from(message.body))).await;
         as_json_rpc(response, message.id, request_id).await
     }
 

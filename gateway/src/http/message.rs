@@ -32,6 +32,37 @@ const REMOVED: [&str; 5] = [
 pub(super) struct Message {
     pub(super) id: Value,
     pub(super) method: String,
+    /// What the library gets.
+    pub(super) body: Bytes,
+}
+
+/// Keeps one of several equal MCP headers. Some clients set a header that their SDK also sets, and the library refuses every
+/// repetition. Values that differ stay, for it to refuse.
+fn merge_repeated_headers(headers: &mut HeaderMap) {
+    let names = Vec::from_iter(headers.keys().filter(|name| name.as_str().starts_with("mcp-")).cloned());
+    for name in names {
+        let first = headers[&name].clone();
+        if headers.get_all(&name).iter().all(|value| *value == first) {
+            headers.insert(name, first);
+        }
+    }
+}
+
+/// Removes `params` or its fields where they are null, and returns whether there were any. Go encodes an empty map or pointer as null,
+/// and the library refuses that. Nulls inside `arguments` are the tool's to judge.
+fn remove_null_params(message: &mut Value) -> bool {
+    let Some(fields) = message.as_object_mut() else {
+        return false;
+    };
+    match fields.get_mut("params") {
+        Some(Value::Null) => fields.remove("params").is_some(),
+        Some(Value::Object(params)) => {
+            let before = params.len();
+            params.retain(|_, value| !value.is_null());
+            params.len() < before
+        }
+        _ => false,
+    }
 }
 
 /// The messages of a batch; None if the body is not a JSON array.
@@ -91,10 +122,16 @@ pub(super) fn understand(
         ))
     };
     let text = body::text(bytes).map_err(|fault| Box::new(rpc_fault(&fault, PARSE_ERROR, Value::Null, request_id)))?;
-    let value: Value = serde_json::from_str(text).map_err(|why| {
+    let mut value: Value = serde_json::from_str(text).map_err(|why| {
         let what = format!("the body is not JSON, at line {} column {}", why.line(), why.column());
         refuse(PARSE_ERROR, &what, Value::Null)
     })?;
+    merge_repeated_headers(headers);
+    let body = if remove_null_params(&mut value) {
+        value.to_string().into()
+    } else {
+        bytes.clone()
+    };
     let object = match &value {
         Value::Object(object) => object,
         _ => {
@@ -138,7 +175,7 @@ pub(super) fn understand(
         // The version in the body counts: a handshake is never refused for the header.
         headers.remove(PROTOCOL_VERSION);
     }
-    Ok(Message { id, method })
+    Ok(Message { id, method, body })
 }
 
 /// What is wrong with the shape of the parameters, where that decides which method is meant.
@@ -148,7 +185,7 @@ fn wrong_params(method: &str, params: Option<&Value>) -> Option<&'static str> {
         "tools/call" => match (field("name"), field("arguments")) {
             (None, _) => Some("params.name is missing: the name of the tool; tools/list names all"),
             (Some(name), _) if !name.is_string() => Some("params.name must be a string: the name of the tool"),
-            (_, None | Some(Value::Object(_) | Value::Null)) => None,
+            (_, None | Some(Value::Object(_))) => None,
             _ => Some("params.arguments must be an object: one field for each argument"),
         },
         "initialize" => match field("protocolVersion") {
