@@ -22,8 +22,12 @@ pub enum TeamCommand {
     Person(person::Verb),
     /// Choose the projects that a team shares, and who reads each.
     #[doc(hidden)]
-    #[command(subcommand, alias = "repository")]
+    #[command(subcommand)]
     Project(project::Verb),
+    /// The earlier name of `project`. A pipe gets the table that release 0.5.0 printed.
+    #[doc(hidden)]
+    #[command(subcommand, name = "repository", hide = true)]
+    ProjectAsRepository(project::Verb),
     /// The subcommands of `project` that it had under its earlier name.
     #[command(skip)]
     Repository(repository::Verb),
@@ -46,6 +50,7 @@ impl TeamCommand {
         let outcome = match self {
             Self::Person(verb) => person::run(&verb),
             Self::Project(verb) => project::run(&verb),
+            Self::ProjectAsRepository(verb) => project::run_as_repository(&verb),
             Self::Repository(verb) => repository::run(&verb),
             Self::Erase(args) => erase::run(&args),
             Self::Audience(verb) => audience::run(&verb),

@@ -313,6 +313,7 @@ impl Cluster {
                 continue;
             }
             match decision {
+                RetryDecision::FailPartlyDone(fault) => return Err(retry_policy::partly_done(call, fault)),
                 // An arbitrary replica's error is not final: the leader may have newer data, and another replica may be able to
                 // read what this one cannot.
                 RetryDecision::Fail(fault) | RetryDecision::FailNotExecuted(fault) if to_any_replica => {

@@ -9,7 +9,7 @@ use waggle_tests::site::Site;
 use crate::fixture::Fixture;
 use crate::format_6;
 
-async fn search(site: &Site, project: &str, query: &str) -> Result<String> {
+pub(crate) async fn search(site: &Site, project: &str, query: &str) -> Result<String> {
     let found = site
         .tool("query_graph", json!({"query": query, "project": project}))
         .await?;
@@ -17,7 +17,7 @@ async fn search(site: &Site, project: &str, query: &str) -> Result<String> {
 }
 
 /// The lists and the projects' descriptions are compared with the release's. This adds what only a search shows.
-async fn assert_whole(fixture: &Fixture, dev: &Dev, has_access: bool) -> Result<()> {
+pub(crate) async fn assert_whole(fixture: &Fixture, dev: &Dev, has_access: bool) -> Result<()> {
     format_6::assert_whole(fixture, dev, has_access).await?;
     let admin = fixture.person(dev, "admin_key")?;
 
@@ -62,8 +62,8 @@ async fn released_data_opens_whole_with_the_terms_of_its_links() -> Result<()> {
     dev.stop()
 }
 
-/// The release's backup of a tenant has the authors of a peer's memories, but not their display names.
-fn expect_no_names_of_peers(fixture: &Fixture) -> Result<()> {
+/// Up to release 0.6.0, a full backup has the authors of a peer's memories, but not their display names.
+pub(crate) fn expect_no_names_of_peers(fixture: &Fixture) -> Result<()> {
     let path = fixture.folder.path().join("nodes.json");
     let mut listed: Value = serde_json::from_slice(&std::fs::read(&path)?)?;
     for node in listed["nodes"].as_array_mut().context("nodes")? {
@@ -114,20 +114,10 @@ async fn importing_the_released_folder_again_keeps_a_deletion_an_edit_and_an_era
         std::fs::create_dir_all(home.join(folder).join("hr"))?;
         for (text, count) in [(&page, 2), (&grown, 3)] {
             std::fs::write(home.join(folder).join("hr/leave.md"), text)?;
-            let done = tokio::process::Command::new(waggle_tests::workspace::binary()?)
-                .args(["import", "--documents", "--project", "handbook", folder])
-                .args(["--source", "wiki"])
-                .env_clear()
-                .env("HOME", home)
-                .env("WAGGLE_URL", dev.ready["mcp_url"].as_str().context("mcp_url")?)
-                .env(
-                    "WAGGLE_KEY",
-                    fixture.recorded["admin_key"].as_str().context("admin_key")?,
-                )
-                .current_dir(home)
-                .output()
-                .await?;
-            assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
+            fixture.run(
+                &dev,
+                &format!("import --documents --project handbook {folder} --source wiki"),
+            )?;
             let listed = admin.get("/api/graph/nodes", "project=handbook").await?;
             let nodes = listed["nodes"].as_array().context("nodes")?;
             let texts = Vec::from_iter(nodes.iter().filter_map(|node| node["content"].as_str()));
@@ -141,4 +131,21 @@ async fn importing_the_released_folder_again_keeps_a_deletion_an_edit_and_an_era
         dev.stop()?;
     }
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_erasure_that_is_the_first_write_after_the_upgrade_keeps_its_text_out_of_other_pages() -> Result<()> {
+    let fixture = Fixture::unpack("format-7")?;
+    let dev = fixture.start("data")?;
+    Operator::of(&dev)?.run("erase --pattern 25.days").await?;
+    let page = "# Time off\n\nEverybody has 25 days of holiday.\n\n# Parking\n\nPark behind the kiln.\n";
+    std::fs::write(fixture.folder.path().join("wiki/benefits.md"), page)?;
+    fixture.run(&dev, "import --documents --project handbook wiki --source wiki")?;
+    let admin = fixture.person(&dev, "admin_key")?;
+    let listed = admin.get("/api/graph/nodes", "project=handbook").await?.to_string();
+    assert!(
+        listed.contains("behind the kiln") && !listed.contains("25 days"),
+        "{listed}"
+    );
+    dev.stop()
 }

@@ -58,6 +58,8 @@ pub(crate) enum Verb {
 }
 
 pub(crate) fn run(verb: Verb) -> Result<()> {
+    // Backups, restored stores and the temporary files between them hold every tenant's text.
+    crate::roles::dev::keep_files_private();
     match verb {
         Verb::Create(args) => create::run(&args),
         Verb::Keygen(args) => encryption::keygen(&args),

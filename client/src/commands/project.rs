@@ -3,6 +3,8 @@
 pub(super) mod listing;
 mod members;
 
+use std::io::IsTerminal as _;
+
 use anyhow::Result;
 
 use super::person::Common;
@@ -115,4 +117,24 @@ pub fn run(verb: &Verb) -> Result<()> {
         Verb::Rename(given) => given.run(),
         Verb::Describe(given) => given.run(),
     }
+}
+
+/// Scripts of release 0.5.0 parse the table that its five subcommands printed.
+pub(crate) fn run_as_repository(verb: &Verb) -> Result<()> {
+    let (common, change) = match verb {
+        Verb::List(List { person: None, common }) => (common, Change::None),
+        Verb::Add(Add {
+            members: None,
+            projects,
+            ..
+        }) => (&projects.common, Change::Add(&projects.names)),
+        Verb::Remove(given) => (&given.common, Change::Remove(&given.names)),
+        Verb::Rename(given) => (&given.common, Change::Rename(given)),
+        Verb::Describe(given) => (&given.common, Change::Describe(given)),
+        _ => return run(verb),
+    };
+    if std::io::stdout().is_terminal() {
+        return run(verb);
+    }
+    repository::change_and_show_repositories(common, &change)
 }

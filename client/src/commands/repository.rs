@@ -47,7 +47,7 @@ pub struct Rename {
     #[arg(value_parser = name)]
     new: String,
     #[command(flatten)]
-    common: Common,
+    pub(super) common: Common,
     #[command(flatten)]
     detail: Detail,
 }
@@ -60,7 +60,7 @@ pub struct Describe {
     /// One sentence of at most 200 characters. An empty one removes the description.
     description: String,
     #[command(flatten)]
-    common: Common,
+    pub(super) common: Common,
     #[command(flatten)]
     detail: Detail,
 }
@@ -115,13 +115,37 @@ impl Team {
         projects.into()
     }
 
-    fn no_longer_shared(&self) -> String {
+    /// The table of release 0.5.0: a row for each entry, and then one for each further name.
+    fn to_repository_table(&self) -> String {
+        let list = self.list();
+        let mut names = Vec::from_iter(self.repositories.iter().flatten().map(String::as_str));
+        for (name, _) in self.descriptions.iter().filter_map(|one| one.split_once('=')) {
+            if !names.iter().any(|listed| name_key(listed) == name_key(name)) {
+                names.push(name);
+            }
+        }
+        let mut rows = Vec::new();
+        for name in names {
+            rows.push(vec![name.to_owned(), String::new(), list.description(name).to_owned()]);
+        }
+        for (name, project) in self.aliases.iter().filter_map(|alias| alias.split_once('=')) {
+            rows.push(vec![name.to_owned(), project.to_owned(), String::new()]);
+        }
+        let elsewhere = match self.repositories {
+            Some(_) => "Conversations anywhere else are personal.\n",
+            None => "There is no list, so every repository is shared.\n",
+        };
+        let listed = table(&["REPOSITORY", "USES THE MEMORY OF", "DESCRIPTION"], &rows);
+        listed + elsewhere + &self.no_longer_shared("repository")
+    }
+
+    fn no_longer_shared(&self, command: &str) -> String {
         if self.no_longer_shared.is_empty() {
             return String::new();
         }
         let rows = Vec::from_iter(self.no_longer_shared.iter().map(|name| vec![name.clone()]));
         format!(
-            "\nNew work in these active projects is now personal. `waggle project add` shares them again.\n{}",
+            "\nNew work in these active projects is now personal. `waggle {command} add` shares them again.\n{}",
             table(&["NO LONGER SHARED"], &rows)
         )
     }
@@ -157,13 +181,24 @@ impl Describe {
 }
 
 pub fn run(verb: &Verb) -> Result<()> {
-    match verb {
-        Verb::List(common) => change_and_show(common, &Change::None),
-        Verb::Add(given) => change_and_show(&given.common, &Change::Add(&given.names)),
-        Verb::Remove(given) => change_and_show(&given.common, &Change::Remove(&given.names)),
-        Verb::Rename(given) => given.run(),
-        Verb::Describe(given) => given.run(),
+    let (common, change) = match verb {
+        Verb::List(common) => (common, Change::None),
+        Verb::Add(given) => (&given.common, Change::Add(&given.names)),
+        Verb::Remove(given) => (&given.common, Change::Remove(&given.names)),
+        Verb::Rename(given) => (&given.common, Change::Rename(given)),
+        Verb::Describe(given) => (&given.common, Change::Describe(given)),
+    };
+    if std::io::stdout().is_terminal() {
+        return change_and_show(common, &change);
     }
+    change_and_show_repositories(common, &change)
+}
+
+pub(super) fn change_and_show_repositories(common: &Common, change: &Change<'_>) -> Result<()> {
+    let (client, tenant) = common.connect()?;
+    let (response, _) = change_list(&client, tenant, change)?;
+    let team: Team = decode(&response)?;
+    common.output.show(&response, || team.to_repository_table())
 }
 
 pub(super) fn change_and_show(common: &Common, change: &Change<'_>) -> Result<()> {
@@ -232,7 +267,7 @@ pub(super) fn change_list(client: &Client, tenant: &str, change: &Change<'_>) ->
         Err(error) => return Err(error),
     };
     let projects = listing::to_table(&decode::<Vec<_>>(&response["projects"])?, team.repositories.is_some());
-    Ok((response, projects + &team.no_longer_shared()))
+    Ok((response, projects + &team.no_longer_shared("project")))
 }
 
 /// Each site has its own list, and its own share rules.

@@ -19,6 +19,42 @@ impl SignInRecord {
     }
 }
 
+/// The display name of another site's author. The meta shard keeps it as a record of its own kind.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PeerName {
+    pub tenant: TenantId,
+    /// The tenant, the peer and the author, with spaces between them.
+    pub name: String,
+}
+
+impl PeerName {
+    pub const KIND: &str = "peer_name";
+    const KEPT_MAX: u64 = 1_000_000;
+
+    /// `None` for a row of another kind.
+    pub fn of_row(key: &str) -> Option<Self> {
+        let name = key.strip_prefix(&SignInRecord::key(Self::KIND, ""))?;
+        let (tenant, _) = name.split_once(' ')?;
+        Some(Self {
+            tenant: tenant.parse().ok()?,
+            name: name.to_owned(),
+        })
+    }
+
+    /// Stores the record of a name, or with `None` removes it.
+    pub fn change(name: String, value: Option<SignInRecord>) -> ChangeSignIn {
+        ChangeSignIn {
+            kind: Self::KIND.to_owned(),
+            name,
+            expected: None,
+            value,
+            kept_max: Self::KEPT_MAX,
+            event: None,
+        }
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeSignIn {
     pub kind: String,

@@ -99,7 +99,9 @@ impl Cluster {
                 }
             };
             match next {
-                RetryDecision::Fail(fault) | RetryDecision::FailNotExecuted(fault) => return Err(fault),
+                RetryDecision::Fail(fault)
+                | RetryDecision::FailNotExecuted(fault)
+                | RetryDecision::FailPartlyDone(fault) => return Err(fault),
                 RetryDecision::Retry { pause, leader, .. } => {
                     self.forget_leader(ShardId::META.0, node);
                     let pause = match leader.filter(|leader| *leader != node) {

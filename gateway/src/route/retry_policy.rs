@@ -35,6 +35,8 @@ pub(super) enum RetryDecision {
     Fail(Fault),
     /// The node did not execute this attempt, and the caller should retry later. An earlier attempt may have been executed.
     FailNotExecuted(Fault),
+    /// The node executed some of the call's commands, and asks for a long wait before the others.
+    FailPartlyDone(Fault),
     /// Retry, on this node or another.
     Retry {
         /// The minimum wait before the next attempt.
@@ -85,7 +87,9 @@ pub(super) fn backoff(attempt: usize) -> Duration {
 /// Converts an error in the middle of a stream, which the gateway does not retry, into the error for the caller.
 pub(crate) fn stream_fault(status: &Status) -> Fault {
     match classify(status) {
-        RetryDecision::Fail(fault) | RetryDecision::FailNotExecuted(fault) => fault,
+        RetryDecision::Fail(fault) | RetryDecision::FailNotExecuted(fault) | RetryDecision::FailPartlyDone(fault) => {
+            fault
+        }
         RetryDecision::Retry { .. } => Fault::unavailable(
             "the node closed the stream before it was complete; retry the call",
             Duration::from_secs(1),
@@ -105,7 +109,11 @@ fn classify_detail(detail: &ErrorDetail) -> RetryDecision {
     let pause = Duration::from_millis(detail.retry_after_ms).min(PAUSE_MAX);
     match detail.family() {
         Family::NotExecuted if detail.retry_after_ms > RETRY_AFTER_MAX.as_millis() as u64 => {
-            RetryDecision::FailNotExecuted(fault_from_detail(detail))
+            if detail.partly_done {
+                RetryDecision::FailPartlyDone(fault_from_detail(detail))
+            } else {
+                RetryDecision::FailNotExecuted(fault_from_detail(detail))
+            }
         }
         Family::NotExecuted => RetryDecision::Retry {
             pause,
@@ -229,6 +237,17 @@ pub(super) fn exhausted(call: &Call, maybe_executed: bool, reason: &str) -> Faul
     Fault::unavailable(message, retry_after)
 }
 
+/// Adds to a node's refusal that a part of the call is done. The cause and the wait stay, because an early retry would fail again.
+pub(super) fn partly_done(call: &Call, mut fault: Fault) -> Fault {
+    fault.what = format!(
+        "{}. A part of this call was done. Retry with the request id {} (header Idempotency-Key, or _meta 'waggle/requestId') \
+         so that it is applied only once",
+        fault.what, call.request_id
+    );
+    fault.ran_as = Some(call.request_id.clone());
+    fault
+}
+
 #[cfg(test)]
 mod tests {
     use waggle_proto::wire::NodeStatusRequest;
@@ -250,6 +269,26 @@ mod tests {
             nothing_done.fields("of the HTTP request")["request_id"],
             "of the HTTP request"
         );
+    }
+
+    #[test]
+    fn a_long_wait_does_not_hide_that_a_part_was_done() {
+        let mut detail = ErrorDetail {
+            code: "storage_full".to_owned(),
+            message: "the disks are full".to_owned(),
+            family: Family::NotExecuted.into(),
+            retry_after_ms: 60_000,
+            ..ErrorDetail::default()
+        };
+        assert!(matches!(classify_detail(&detail), RetryDecision::FailNotExecuted(_)));
+        detail.partly_done = true;
+        let RetryDecision::FailPartlyDone(fault) = classify_detail(&detail) else {
+            panic!("it counts as not executed");
+        };
+        let fault = partly_done(&write(), fault);
+        assert_eq!(fault.code, "storage_full");
+        assert!(fault.text().contains("the disks are full. A part"), "{}", fault.text());
+        assert_eq!(fault.fields("of the HTTP request")["request_id"], "mine-1");
     }
 
     #[test]

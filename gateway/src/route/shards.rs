@@ -60,7 +60,9 @@ impl Cluster {
                 }
             };
             match self.record_and_classify((node, through), &status) {
-                RetryDecision::Fail(fault) | RetryDecision::FailNotExecuted(fault) => return Err(fault),
+                RetryDecision::Fail(fault)
+                | RetryDecision::FailNotExecuted(fault)
+                | RetryDecision::FailPartlyDone(fault) => return Err(fault),
                 RetryDecision::Retry { pause, leader, .. } => {
                     self.forget_leader(shard, node);
                     if let Some(leader) = leader {

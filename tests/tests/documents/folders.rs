@@ -67,6 +67,7 @@ async fn git_chooses_and_dates_the_pages_and_a_shallow_clone_changes_no_date() -
     office.write("wiki/plan.md", "---\ndraft: true\n---\nThe merger.")?;
     office.write("wiki/agents.md", "Our agents sell houses.")?;
     office.git("init -q wiki", "").await?;
+    office.git("-C wiki config log.showRoot false", "").await?;
     for date in ["2021-03-04T12:00:00Z", "2024-05-06T12:00:00Z"] {
         office.git("-C wiki add .", "").await?;
         office.git("-C wiki commit -qm change", date).await?;

@@ -120,8 +120,6 @@ pub(super) fn run(args: &Args) -> Result<()> {
     if may_follow {
         follow::stop::on_signals()?;
     }
-    // A backup holds every tenant's text.
-    crate::roles::dev::keep_files_private();
     // A schedule outlasts an outage, but a wrong configuration should fail at once.
     let location = Location::open(&args.to, true)?;
     let Some(every) = args.every.or(may_follow.then_some(BASE_EVERY)) else {

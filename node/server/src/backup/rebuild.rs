@@ -6,6 +6,7 @@
 mod check;
 mod erasures;
 mod members;
+mod peer_names;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -19,6 +20,7 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::time::{Millis, Stamp};
 use waggle_domain::cluster::meta::{ApiKey, KeyId, NodeInfo, NodeState, Placement, ShardId};
+use waggle_domain::cluster::sign_in::{PeerName, SignInRecord};
 use waggle_domain::cluster::unit::Unit;
 use waggle_domain::governance::members::Projects;
 use waggle_domain::governance::policy::{Pattern, Policy};
@@ -117,6 +119,7 @@ pub struct Rebuild {
     later_projects: BTreeMap<TenantId, BTreeMap<u64, Projects>>,
     /// The keys behind invitations.
     invitations: Vec<KeyId>,
+    peer_names: Vec<(PeerName, SignInRecord)>,
     parent: Option<String>,
     keeps_access: bool,
     has_administrators: bool,
@@ -175,6 +178,7 @@ impl Rebuild {
             later: erasures::Later::default(),
             later_projects: BTreeMap::new(),
             invitations: Vec::new(),
+            peer_names: Vec::new(),
             parent: None,
             keeps_access: false,
             has_administrators: false,
@@ -241,6 +245,9 @@ impl Rebuild {
             restore::is_backed_up(key, row, self.tenant.as_ref())
                 || (self.keeps_access && matches!(key, Key::Shard(ShardKey::SignIn(_))))
         });
+        if !self.keeps_access {
+            self.set_peer_names_aside(&mut rows);
+        }
         for (key, row) in &mut rows {
             if let Row::Policy(policy) = row {
                 if !self.keeps_access {
@@ -350,6 +357,7 @@ impl Rebuild {
         self.sweep()?;
         self.settle_members()?;
         self.align_policies()?;
+        self.load_peer_names()?;
         let mut policy = self.database.read(ShardId::META, typed::cluster_policy)?;
         if let Some(parent) = self.parent.clone() {
             let values = [(Pattern::document(), vec![parent])].into();

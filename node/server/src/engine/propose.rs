@@ -20,6 +20,30 @@ use super::{Engine, SYSTEM};
 use crate::error::CallError;
 use crate::timings::{self, Phase};
 
+/// See [`Engine::for_planning`].
+pub(crate) struct PlanningTables<'a> {
+    tables: &'a dyn ReadTables,
+    finalized: FormatVersion,
+}
+
+impl ReadTables for PlanningTables<'_> {
+    fn get(&self, key: &Key) -> Option<Row> {
+        match key {
+            // This node's copy of the placement can also be the older of the two.
+            Key::Shard(ShardKey::Format) => Some(Row::Format(typed::format(self.tables).max(self.finalized))),
+            _ => self.tables.get(key),
+        }
+    }
+
+    fn scan(&self, from: &Key, to: &Key, limit: usize) -> Vec<(Key, Row)> {
+        self.tables.scan(from, to, limit)
+    }
+
+    fn scan_back(&self, from: &Key, to: &Key, limit: usize) -> Vec<(Key, Row)> {
+        self.tables.scan_back(from, to, limit)
+    }
+}
+
 impl Engine {
     /// Proposes a command, unless it needs a format that the cluster has not finalized.
     ///
@@ -95,10 +119,22 @@ impl Engine {
         }
     }
 
-    /// A copy of a shard on which commands can be tried. It has the format that [`Self::propose`] would activate first.
+    /// A shard's tables with the format that a command is planned in, which is the one that apply will see.
+    ///
+    /// After an upgrade is finalized, a shard's own rows keep the earlier format until [`Self::propose`] activates the new one, just
+    /// before the shard's next command. That command is planned first. Planned in the stored format, it would lack whatever the new
+    /// format adds, such as the marks that keep an erased section out of the next import.
+    pub(crate) fn for_planning<'a>(&self, tables: &'a dyn ReadTables) -> PlanningTables<'a> {
+        PlanningTables {
+            tables,
+            finalized: self.placement.load().format,
+        }
+    }
+
+    /// A copy of a shard on which commands can be tried.
     pub(crate) fn trial_copy<'a>(&self, tables: &'a dyn ReadTables) -> Overlay<'a> {
         let mut copy = Overlay::new(tables);
-        let format = self.placement.load().format.max(typed::format(tables));
+        let format = typed::format(&self.for_planning(tables));
         copy.put(Key::Shard(ShardKey::Format), Row::Format(format));
         copy
     }

@@ -112,6 +112,7 @@ impl Feed<'_> {
                 .engine
                 .execute(self.shard, Command::Erasure(Box::new(erasure)))
                 .await?;
+            self.site.engine.watches.drop_tenant(&self.tenant);
         }
         if !keys.is_empty() {
             self.propose(&self.peer, Action::Erase { keys, relayed }).await?;

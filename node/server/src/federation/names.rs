@@ -10,7 +10,7 @@ use waggle_domain::base::id::{Principal, TenantId};
 use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
-use waggle_domain::cluster::sign_in::{ChangeSignIn, SignInRecord};
+use waggle_domain::cluster::sign_in::{PeerName, SignInRecord};
 use waggle_domain::federation::{Sharing, check_site_name, site_of};
 use waggle_domain::query::federation::authors::Authors;
 use waggle_domain::query::people::People;
@@ -25,9 +25,6 @@ use super::shard::Feed;
 use super::{Site, call};
 use crate::error::CallError;
 
-/// They are kept like sign-in records, which no full backup has. A restored site asks for them again.
-const KIND: &str = "peer_name";
-const KEPT_MAX: u64 = 1_000_000;
 const NAME_CHARS_MAX: usize = 100;
 /// What one call does, so that it stays within the timeout of a call between nodes.
 const WRITES_PER_STEP: usize = 50;
@@ -48,7 +45,7 @@ struct Sender {
 }
 
 fn row_key(name: &str) -> Key {
-    Key::Shard(ShardKey::SignIn(SignInRecord::key(KIND, name)))
+    Key::Shard(ShardKey::SignIn(SignInRecord::key(PeerName::KIND, name)))
 }
 
 /// The name of another site's author, from that site or else from one that passes its records on.
@@ -66,7 +63,7 @@ fn sent_by(tables: &dyn ReadTables, tenant: &TenantId, peer: &str, author: &Prin
 
 /// The stored names whose rows start with a prefix, by the rest of that.
 fn stored(tables: &dyn ReadTables, prefix: &str) -> BTreeMap<String, String> {
-    let start = SignInRecord::key(KIND, prefix);
+    let start = SignInRecord::key(PeerName::KIND, prefix);
     let mut names = BTreeMap::new();
     for entry in tables.scan(&row_key(prefix), &row_key(&format!("{prefix}~")), usize::MAX) {
         if let (Key::Shard(ShardKey::SignIn(key)), Row::SignIn(record)) = entry
@@ -242,18 +239,12 @@ impl Site {
 
     async fn set_name(&self, row: String, name: Option<String>) -> Result<(), CallError> {
         let expires_at = self.engine.clock.wall().plus(36_500 * Millis::DAY);
-        let change = ChangeSignIn {
-            kind: KIND.to_owned(),
-            name: row,
-            expected: None,
-            value: name.map(|value| SignInRecord {
-                version: 1,
-                expires_at,
-                value,
-            }),
-            kept_max: KEPT_MAX,
-            event: None,
-        };
+        let record = name.map(|value| SignInRecord {
+            version: 1,
+            expires_at,
+            value,
+        });
+        let change = PeerName::change(row, record);
         self.engine
             .execute(ShardId::META, Command::ChangeSignIn(Box::new(change)))
             .await

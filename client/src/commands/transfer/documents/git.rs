@@ -89,6 +89,8 @@ pub(super) fn last_changes(folder: &Path, paths: &BTreeSet<String>, is_alone: bo
             "log",
             "-z",
             "--name-status",
+            // With `log.showRoot=false`, the first commit would list no files.
+            "--root",
             "--relative",
             "--find-renames=100%",
             "--no-show-signature",
