@@ -15,6 +15,7 @@ if "$installer" create -y -q -p "$tools/$name" --override-channels -c conda-forg
     ln -sf "$tools/$name/bin/$name" "$tools/bin/$name"
 else
     echo "there is no prebuilt $name; compiling it can take 20 minutes, once" >&2
-    # Optimising one of these tools takes longer than it saves in many runs.
-    CARGO_PROFILE_DEV_DEBUG=false env -u CARGO_TARGET_DIR cargo install --locked --debug --root "$tools" "$name"
+    # Optimising one of these tools takes longer than it saves in many runs, and its own debug profile may ask for that.
+    CARGO_PROFILE_DEV_DEBUG=false env -u CARGO_TARGET_DIR cargo install --locked --debug --root "$tools" "$name" \
+        --config 'profile.dev.package."*".opt-level=0'
 fi

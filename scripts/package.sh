@@ -49,9 +49,11 @@ if command -v dpkg-deb > /dev/null; then
     install -m 0755 deploy/debian/{postinst,prerm} "$root/DEBIAN"
     architecture=$(dpkg --print-architecture)
     glibc=$(grep -o 'GLIBC_[0-9][0-9.]*' <<< "$headers" | sort -V | tail -n 1)
+    # dpkg takes what follows a hyphen for a revision, which ranks above the release. After a tilde it ranks below.
+    deb_version=${version/-/'~'}
     cat > "$root/DEBIAN/control" << END
 Package: waggle
-Version: $version
+Version: $deb_version
 Architecture: $architecture
 Maintainer: Waggle Cluster maintainers
 Section: database

@@ -142,7 +142,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        registry: [image, pypi, npm, helm]
+        registry: [image, pypi, helm]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions: { contents: read, packages: write }
@@ -159,8 +159,24 @@ jobs:
           IMAGE_PASSWORD: ${{ matrix.registry == 'image' && github.token || '' }}
           PYPI_URL: ${{ vars.PYPI_URL }}
           PYPI_TOKEN: ${{ matrix.registry == 'pypi' && secrets.PYPI_TOKEN || '' }}
-          NPM_URL: ${{ vars.NPM_URL }}
-          NPM_TOKEN: ${{ matrix.registry == 'npm' && secrets.NPM_TOKEN || '' }}
           HELM_URL: ${{ vars.HELM_URL }}
           HELM_USERNAME: ${{ vars.HELM_USERNAME }}
           HELM_PASSWORD: ${{ matrix.registry == 'helm' && secrets.HELM_PASSWORD || '' }}
+
+  # A job of its own, so that no other upload can ask for the workflow's identity.
+  npm:
+    needs: publish
+    if: ${{ !cancelled() && needs.publish.result == 'success' }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions: { contents: read, id-token: write }
+    steps:
+      - uses: actions/checkout@v7
+        with: { persist-credentials: false }
+      - uses: actions/download-artifact@v8
+        with: { path: out, name: packages }
+      - run: scripts/ci/registry.sh npm out
+        env:
+          NPM_TRUSTED_PUBLISHER: ${{ vars.NPM_TRUSTED_PUBLISHER }}
+          NPM_URL: ${{ vars.NPM_URL }}
+          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}

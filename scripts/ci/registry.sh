@@ -9,7 +9,13 @@ usage="usage: scripts/ci/registry.sh pypi|npm|helm|image PACKAGES"
 [ $# = 2 ] || fail "$usage"
 case $1 in
     pypi) credential=PYPI_TOKEN ;;
-    npm) credential=NPM_TOKEN ;;
+    npm)
+        credential=NPM_TOKEN
+        # As a trusted publisher, npm exchanges the workflow's identity for a token of its own.
+        if [ "${NPM_TRUSTED_PUBLISHER:-}" = true ]; then
+            credential=ACTIONS_ID_TOKEN_REQUEST_TOKEN
+        fi
+        ;;
     helm) credential=HELM_PASSWORD ;;
     image) credential=IMAGE_PASSWORD ;;
     *) fail "$usage" ;;
@@ -36,15 +42,23 @@ case $1 in
         package=$(find_one "$2" "waggle-agent-$version.tgz")
         registry=${NPM_URL:-$(npm config get registry)}
         registry=${registry%/}/
-        # npm expands the variable itself, so the token is in no file and no command line.
-        # shellcheck disable=SC2016
-        printf '%s:_authToken=${NPM_TOKEN}\n' "${registry#*:}" > "$work/npmrc"
+        if [ "$credential" = NPM_TOKEN ]; then
+            npm=(npm)
+            # npm expands the variable itself, so the token is in no file and no command line.
+            # shellcheck disable=SC2016
+            printf '%s:_authToken=${NPM_TOKEN}\n' "${registry#*:}" > "$work/npmrc"
+        else
+            # Trusted publishing needs npm 11.5.1 and Node 22.14, which are newer than a runner's own.
+            PATH=$("$WAGGLE_ROOT/scripts/node22.sh"):$PATH
+            npm=(npm exec --yes --package npm@11.19.1 -- npm)
+            : > "$work/npmrc"
+        fi
         # A release candidate must not become what `npm install` takes.
         channel=latest
         if [[ $version == *-* ]]; then
             channel=next
         fi
-        npm publish --userconfig "$work/npmrc" --registry "$registry" --tag "$channel" "$package"
+        "${npm[@]}" publish --userconfig "$work/npmrc" --registry "$registry" --tag "$channel" "$package"
         ;;
     helm)
         chart=$(find_one "$2" "waggle-$version.tgz")

@@ -97,6 +97,21 @@ class Release(unittest.TestCase):
                 done = self.run_script("ci/registry.sh", registry, "nowhere", **env)
                 self.assertEqual((done.returncode, done.stdout), (0, f"Nothing is uploaded for {registry}, because {missing} is not set.\n"))
 
+    def test_a_trusted_publisher_gives_npm_no_token(self):
+        self.stand_in("npm", 'echo "$*" > "$HOME/seen"; while [ "$1" != --userconfig ]; do shift; done; cat "$2" >> "$HOME/seen"')
+        self.stand_in("node", "echo v22.19.0")
+        shutil.copy(ROOT / "scripts/node22.sh", self.root / "scripts")
+        (self.out / f"waggle-agent-{VERSION}.tgz").touch()
+        env = {"RELEASE_TAG": f"v{VERSION}", "NPM_URL": "http://127.0.0.1:9", "NPM_TRUSTED_PUBLISHER": "true"}
+        done = self.run_script("ci/registry.sh", "npm", self.out, **env)
+        self.assertIn("ACTIONS_ID_TOKEN_REQUEST_TOKEN is not set", done.stdout)
+        done = self.run_script("ci/registry.sh", "npm", self.out, ACTIONS_ID_TOKEN_REQUEST_TOKEN="dummy", **env)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        seen = (self.root / "seen").read_text()
+        self.assertRegex(seen, r"--package npm@11\S* -- npm publish ")
+        self.assertIn("127.0.0.1:9/", seen)
+        self.assertNotIn("authToken", seen)
+
     def test_cargo_is_given_no_shell_script_for_the_client(self):
         self.stand_in("cargo", 'env > "$HOME/seen"')
         done = self.run_script("dist-client.sh", TARGETS="x86_64-pc-windows-msvc", PYTHON="true")

@@ -1,0 +1,25 @@
+#!/usr/bin/env bash
+# usage: scripts/generate.sh
+# Regenerates every committed file that follows from the code. Review the diff afterwards. The compatibility lists only grow, so a
+# removal fails here as it does in `make test`.
+set -euo pipefail
+# shellcheck source=scripts/env.sh
+source "$(dirname "$0")/env.sh"
+# shellcheck source=scripts/steps.sh
+source "$(dirname "$0")/steps.sh"
+cd "$WAGGLE_ROOT"
+scripts/setup.sh --tests
+scripts/rocksdb.sh > /dev/null
+source scripts/env.sh # now with RocksDB's directory
+export UPDATE=1 WAGGLE_BIN=$CARGO_TARGET_DIR/debug/waggle
+
+step "build" 3600 env MAKEFLAGS="$WAGGLE_MAKEFLAGS" cargo build --workspace --bins --tests
+set +e
+step "references" 600 cargo nextest run --workspace -E 'test(reference_page) or package(waggle-config)'
+step "pinned responses" 600 cargo nextest run --workspace pinned::
+step "the list of flags" 600 cargo nextest run --workspace released_flags
+step "the lists of tools, routes and settings" 300 scripts/with-dev.sh "$WAGGLE_BIN" -- python3 -B scripts/compatibility/server.py
+step "the lists of Rust exports" 1800 env TEST_STEPS=docs scripts/test.sh
+# Last, because the binary embeds Studio's bundle, and a later step would build it again.
+step "the types of Studio and the TypeScript package" 600 scripts/test-studio.sh --update
+steps_summary
