@@ -1,6 +1,9 @@
 //! What commands do. Pure and total: a rejected command is a successful apply, and no decodable command panics (I-07).
 //!
 //! One command, one file. Every command checks first and writes afterwards, so a rejection leaves nothing behind.
+//!
+//! Below the commands lies a layer that they share, and that imports none of them: `transaction`, `removal`, `conflicts`, `lines`,
+//! `changes`, `turn_rows` and `text`.
 
 mod approvals;
 mod audit;
@@ -29,6 +32,7 @@ mod people;
 mod policy;
 mod project_name;
 mod quotas;
+mod recovery;
 mod remember;
 mod removal;
 mod requests;
@@ -38,8 +42,10 @@ mod sections;
 mod sign_in;
 mod split;
 mod tenant;
+mod text;
 mod transaction;
 mod transcripts;
+mod turn_rows;
 mod update;
 mod usage;
 mod vectors;
@@ -186,7 +192,7 @@ fn execute(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry, effects: &mut E
         Command::ImportRecords(c) => on(&c.tenant, &|tx| import::apply_import(tx, c)),
         Command::Canonicalize(c) => on(&c.tenant, &|tx| canonicalize::apply_canonicalize(tx, c)),
         Command::SplitAlias(c) => on(&c.tenant, &|tx| split::apply_split(tx, c)),
-        Command::Clear(c) => on(&c.tenant, &|tx| Ok(removal::clearing(tx, c, clear::apply_clear))),
+        Command::Clear(c) => on(&c.tenant, &|tx| Ok(clear::apply(tx, c))),
         Command::Erasure(c) => on(&c.tenant, &|tx| erasure::apply_step(tx, &c.step)),
         Command::AttachVectors(c) => on(&c.tenant, &|tx| Ok(vectors::apply_attach(tx, c))),
         Command::RequeueVectors(c) => on(&c.tenant, &|tx| Ok(vectors::apply_requeue(tx, c))),
@@ -212,7 +218,7 @@ fn execute(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry, effects: &mut E
         Command::CreateKey(key) => people::create_key(tables, key, &KeyOwner::New(PersonKind::Unclaimed), now),
         Command::Forget(c) => on(&c.tenant, &|tx| forget::apply(tx, c)),
         Command::ChangeSections(c) => on(&c.remember.tenant, &|tx| sections::apply(tx, c)),
-        Command::Recovery(c) => on(&c.tenant, &|tx| removal::apply_step(tx, &c.step)),
+        Command::Recovery(c) => on(&c.tenant, &|tx| recovery::apply_step(tx, &c.step)),
         Command::ChangeSignIn(c) => sign_in::apply(tables, c, now),
         Command::ChangePeople(c) => people::apply(tables, c, now),
         Command::Reviewed(..) => Err(Rejection::Invalid {

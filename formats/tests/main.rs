@@ -8,7 +8,6 @@ mod any_file;
 mod backup;
 mod bundle;
 mod containers;
-mod documents;
 mod episodes;
 mod foreign;
 mod generate;

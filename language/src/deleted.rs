@@ -4,7 +4,8 @@
 mod transfer;
 mod until_format_7;
 
-use waggle_domain::base::id::{ErasedId, MemoryId, derived_uuid};
+use waggle_domain::base::id::{MemoryId, derived_uuid};
+use waggle_domain::base::removal_flag::RemovalFlag;
 use waggle_domain::base::statement::Statement;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::speaker;
@@ -12,6 +13,7 @@ use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
 
 use crate::text::cues::informative_terms;
+
 #[doc(hidden)]
 pub use transfer::{keep_for_import, passages_for_earlier_site};
 pub use transfer::{mark_for_export, mark_for_import};
@@ -22,7 +24,7 @@ const GENERATIONS_MAX: usize = 64;
 
 /// Whether a memory with this text was deleted from the project.
 pub fn is_deleted(rows: TenantRows<'_>, project_key: &str, statement: &Statement) -> bool {
-    rows.is_erased(ErasedId::of_statement(project_key, statement.exact))
+    rows.has_flag(RemovalFlag::StatementDeleted(project_key, statement.exact))
 }
 
 /// The byte ranges of a turn that deletions hide.
@@ -63,7 +65,7 @@ pub fn generations(first: MemoryId) -> impl Iterator<Item = MemoryId> {
 pub fn unused_id(rows: TenantRows<'_>, stable: MemoryId, fresh: MemoryId) -> Option<MemoryId> {
     for id in generations(stable) {
         let last = rows.follow(id);
-        if rows.is_erased(ErasedId::on_request(last)) || rows.is_erased(ErasedId::of_deletion(last)) {
+        if rows.has_flag(RemovalFlag::erased(last)) || rows.has_flag(RemovalFlag::Deleted(last)) {
             return None;
         }
         if rows.resolved(id).is_none() && rows.tombstone(last).is_none() {

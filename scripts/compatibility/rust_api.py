@@ -17,7 +17,7 @@ from rust_types import spelling
 Json = dict[str, Any]
 
 # They only serve this repository's tests and its binary.
-INTERNAL = ("waggle_tests", "waggle_chaos", "waggle_fuzz", "waggle_launcher", "waggle_runtime")
+INTERNAL = ("waggle_tests", "waggle_chaos", "waggle_fuzz", "waggle_launcher", "waggle_runtime", "waggle_documents")
 
 
 class Item(NamedTuple):

@@ -6,8 +6,9 @@ use super::policy::check_count;
 use super::transaction::Transaction;
 use super::{audit, quotas, requests};
 use crate::base::format::FormatVersion;
-use crate::base::id::{ErasedId, Principal, TenantId};
+use crate::base::id::{Principal, TenantId};
 use crate::base::owner::person_of;
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::scope::{name_key, namespace_of};
 use crate::base::time::{Millis, Stamp};
 use crate::governance::approval::{Approval, Approvals, Decide, HOLD, SECTION, Status};
@@ -247,10 +248,10 @@ fn refused_messages(command: &Command, format: FormatVersion) -> Vec<TenantKey> 
     let ids = store
         .messages
         .iter()
-        .map(|message| ErasedId::of_message(&project, session, message.identity, message.content));
+        .map(|message| RemovalFlag::MessageGone(&project, session, message.identity, message.content).key());
     let is_marked = format >= FormatVersion::FIFTH && is_conversation(&store.scope);
     let marked = store.messages.iter().filter(|_| is_marked);
-    let anywhere = marked.map(|message| ErasedId::of_conversation_message(session, message.identity));
+    let anywhere = marked.map(|message| RemovalFlag::ConversationMessageGone(session, message.identity).key());
     ids.chain(anywhere).map(TenantKey::Erased).collect()
 }
 

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use super::delete::remove_versions;
-use super::links::leads_to;
+use super::conflicts::leads_to;
+use super::removal;
 use super::transaction::Transaction;
 use crate::base::id::{Item, MemoryId, TurnId};
 use crate::base::kind::Relationship;
@@ -51,7 +51,7 @@ pub(super) fn apply_canonicalize(tx: &mut Transaction<'_>, command: &Canonicaliz
         let usage = tx.rows().usage(canonical.id).united(tx.rows().usage(memory.id));
         tx.set_usage(canonical.id, usage);
         // Its counts of links have changed; nothing else of the row matters for its removal.
-        remove_versions(tx, memory);
+        removal::remove_versions(tx, memory);
         tx.note_memory(ChangeKind::Merged, memory, Some(canonical.id));
         tx.remove_memory(memory);
         tx.put(TenantKey::Redirect(memory.id), Row::Redirect(canonical.id));

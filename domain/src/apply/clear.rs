@@ -1,27 +1,28 @@
-//! One step of erasing a scope: project after project, first memories, then sessions with their turns. A step ends when
+//! One step of clearing a scope: project after project, first memories, then sessions with their turns. A step ends when
 //! it has touched as many rows as the command allows, and says where the next one goes on.
 
 use std::collections::BTreeSet;
 
-use super::delete::{erase, unname};
 use super::removal;
 use super::transaction::Transaction;
 use crate::base::format::FormatVersion;
-use crate::base::id::{ErasedId, Item, MemoryId, Principal, TurnId};
+use crate::base::id::{Item, MemoryId, Principal, TurnId};
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::scope::{Scope, name_key};
 use crate::base::statement::Fingerprint;
-use crate::graph::episode::is_conversation;
 use crate::graph::memory::Memory;
+use crate::graph::removal::RemovalKey;
 use crate::graph::transcript::Session;
 use crate::query::ownership::Sources;
 use crate::state::clear::{Clear, ClearPhase, ClearPoint, ClearTarget, Cleared};
 use crate::state::outcome::Outcome;
-use crate::state::tables::{Row, TenantKey};
+use crate::state::recovery::RemovalRow;
+use crate::state::tables::TenantKey;
 
 /// Memories, turns or sessions read at once.
 const PAGE: usize = 64;
 
-pub(super) fn apply_clear(tx: &mut Transaction<'_>, command: &Clear) -> Outcome {
+fn apply_step(tx: &mut Transaction<'_>, command: &Clear) -> Outcome {
     let mut step = Step {
         target: &command.target,
         left: i64::from(command.rows_max.clamp(1, Clear::ROWS_MAX)),
@@ -59,50 +60,6 @@ fn first_point(tx: &Transaction<'_>, target: &ClearTarget) -> Option<ClearPoint>
         project: project?,
         phase: ClearPhase::Memories(None),
     })
-}
-
-/// Erases the turn at a position of a session.
-pub(super) fn erase_turn(tx: &mut Transaction<'_>, project: &str, session: &str, index: u32, id: TurnId) {
-    super::notes::reopen_retired(tx, id);
-    removal::turn(tx, project, id);
-    // A peer may have brought the turn back without its session.
-    if tx.format >= FormatVersion::FIFTH && tx.rows().was_erased(id) {
-        removal::erase_title(tx, project, session);
-    }
-    let bytes = tx
-        .rows()
-        .turn_without_body(id)
-        .map_or(0, |(_, info)| info.original_size);
-    if let Some(message) = tx.rows().message_of(id) {
-        mark(
-            tx,
-            ErasedId::of_message(project, session, message.identity, message.content),
-        );
-        if tx.format >= FormatVersion::FIFTH && tx.rows().turn_row(id).is_some_and(|turn| is_conversation(&turn.scope))
-        {
-            mark(tx, ErasedId::of_conversation_message(session, message.identity));
-        }
-        tx.delete(TenantKey::MessageOf(id));
-        tx.delete(TenantKey::Message(
-            project.to_owned(),
-            session.to_owned(),
-            message.identity,
-        ));
-    }
-    tx.count(project, |c| {
-        c.turns = c.turns.saturating_sub(1);
-        c.text_bytes = c.text_bytes.saturating_sub(bytes);
-    });
-    tx.remove_vector(Item::Turn(id));
-    tx.delete(TenantKey::Turn(id));
-    mark(tx, id);
-    tx.delete(TenantKey::TurnAt(project.to_owned(), session.to_owned(), index));
-    tx.changed(Item::Turn(id));
-}
-
-/// Notes what is gone, so that it stays gone.
-pub(super) fn mark(tx: &mut Transaction<'_>, id: impl Into<ErasedId>) {
-    tx.put(TenantKey::Erased(id.into()), Row::Mark);
 }
 
 struct Step<'a> {
@@ -151,7 +108,7 @@ impl Step<'_> {
 
     fn memory(&mut self, tx: &mut Transaction<'_>, memory: &Memory) {
         match self.target {
-            ClearTarget::All | ClearTarget::Project(_) => self.erase(tx, memory),
+            ClearTarget::All | ClearTarget::Project(_) => self.delete(tx, memory),
             ClearTarget::Session { session, .. } if tx.format >= FormatVersion::FIFTH => {
                 self.withdraw(tx, memory, session)
             }
@@ -159,9 +116,9 @@ impl Step<'_> {
         }
     }
 
-    fn erase(&mut self, tx: &mut Transaction<'_>, memory: &Memory) {
-        super::delete::reopen_replaced(tx, memory);
-        let tombstone = erase(tx, memory);
+    fn delete(&mut self, tx: &mut Transaction<'_>, memory: &Memory) {
+        removal::reopen_replaced(tx, memory);
+        let tombstone = removal::delete_memory(tx, memory);
         let kind = self.done.memories_by_kind.get_mut(usize::from(memory.kind.number()));
         if let Some(count) = kind {
             *count += 1;
@@ -206,7 +163,7 @@ impl Step<'_> {
                 chain.push(next.memory.id);
             }
             for id in chain.into_iter().rev() {
-                tx.rows().memory(id).iter().for_each(|memory| self.erase(tx, memory));
+                tx.rows().memory(id).iter().for_each(|memory| self.delete(tx, memory));
             }
             return;
         }
@@ -221,7 +178,7 @@ impl Step<'_> {
                 ..memory.clone()
             });
         }
-        super::erasure::take_evidence(tx, memory.id, |one| one.scope.session_id == session);
+        removal::take_evidence(tx, memory.id, |one| one.scope.session_id == session);
         self.done.evidence += lost as u64;
     }
 
@@ -241,21 +198,21 @@ impl Step<'_> {
         let Some(stays) = stays else {
             // One without evidence, as imports may bring it, belongs to the session that it names.
             if !evidence.is_empty() || of_session(&memory.scope) {
-                super::curation::reopen_reworded(tx, memory);
-                self.erase(tx, memory);
+                removal::reopen_reworded(tx, memory);
+                self.delete(tx, memory);
             }
             return;
         };
         let stays_with = evidence.iter().filter(|(_, e)| !of_session(&e.scope)).count();
         let mut turns = BTreeSet::new();
         for (number, lost) in evidence.iter().filter(|(_, e)| of_session(&e.scope)) {
-            removal::evidence(tx, memory.id, *number, lost);
+            removal::record_evidence(tx, memory.id, *number, lost);
             tx.delete(TenantKey::Evidence(memory.id, *number));
-            mark(tx, lost.id);
+            tx.set_flag(RemovalFlag::gone(lost.id));
             turns.extend(lost.turn.as_ref().map(|span| span.turn));
             self.done.evidence += 1;
         }
-        unname(tx, &turns, memory.id);
+        removal::unlink_from_turns(tx, &turns, memory.id);
         if stays_with < evidence.len() {
             // It is no longer found under the session.
             tx.changed(Item::Memory(memory.id));
@@ -290,7 +247,7 @@ impl Step<'_> {
         self.after_project(tx, &project)
     }
 
-    /// Erases a session's turns from the first on, then the session; false while turns are left.
+    /// Deletes a session's turns from the first on, then the session; false while turns are left.
     fn session(&mut self, tx: &mut Transaction<'_>, project: &str, session: &Session) -> bool {
         while self.left > 0 {
             let turns = tx.rows().turns_of_session(project, &session.session_id, PAGE);
@@ -299,10 +256,10 @@ impl Step<'_> {
                     tx.count(project, |c| c.sessions = c.sessions.saturating_sub(1));
                     self.done.sessions += 1;
                 }
-                removal::session(tx, project, &session.session_id);
+                removal::record_session(tx, project, &session.session_id);
                 tx.delete(TenantKey::Session(project.to_owned(), session.session_id.clone()));
                 // Its title is what was said first.
-                mark(tx, ErasedId::of_session(project, &session.session_id));
+                tx.set_flag(RemovalFlag::TitleRemoved(project, &session.session_id));
                 self.left -= 1;
                 return true;
             }
@@ -319,12 +276,12 @@ impl Step<'_> {
             && let Some(turn) = tx.rows().turn_row(id)
         {
             for rule in turn.memories {
-                super::erasure::take_evidence(tx, rule, |link| {
+                removal::take_evidence(tx, rule, |link| {
                     link.is_prompt_link() && link.turn.as_ref().is_some_and(|span| span.turn == id)
                 });
             }
         }
-        erase_turn(tx, project, session, index, id);
+        removal::delete_turn_rows(tx, project, session, index, id);
         self.done.turns += 1;
         self.left -= 3;
     }
@@ -363,4 +320,30 @@ impl Step<'_> {
         }
         None
     }
+}
+
+/// A clear takes many commands, and a person restores it from the trash as one batch. So each step joins the batch of the first.
+pub(super) fn apply(tx: &mut Transaction<'_>, command: &Clear) -> Outcome {
+    if tx.format < FormatVersion::FOURTH {
+        return apply_step(tx, command);
+    }
+    let (project, session) = match &command.target {
+        ClearTarget::All => ("", ""),
+        ClearTarget::Project(project) => (project.as_str(), ""),
+        ClearTarget::Session { project, session } => (project.as_deref().unwrap_or_default(), session.as_str()),
+    };
+    let key = RemovalKey::Clearing(xxhash_rust::xxh3::xxh3_64(
+        [&tx.principal.0, project, session].join("\0").as_bytes(),
+    ));
+    if let (Some(_), Some(RemovalRow::Clearing(batch))) = (&command.from, tx.rows().removal_row(key)) {
+        tx.removing.batch = Some(batch);
+    }
+    let outcome = apply_step(tx, command);
+    match (&outcome, tx.removing.batch) {
+        (Outcome::Cleared(done), Some(batch)) if done.next.is_some() => {
+            removal::put(tx, key, RemovalRow::Clearing(batch))
+        }
+        _ => tx.delete(TenantKey::Removal(key)),
+    }
+    outcome
 }

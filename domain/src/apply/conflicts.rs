@@ -1,7 +1,6 @@
 //! Contradictions, updates and more specific forms: what a statement does to other memories of its project. Decided
 //! here, from the claims that the command carries, so that nothing a second leader or a concurrent call did is missed.
 
-use super::links::leads_to;
 use super::transaction::{Transaction, is_open};
 use crate::base::format::FormatVersion;
 use crate::base::id::{LinkId, MemoryId};
@@ -400,4 +399,24 @@ fn link_general_forms(tx: &mut Transaction<'_>, memory: &Memory) {
         link.resolution = None;
         tx.insert_link(link);
     }
+}
+
+/// Most memories visited in search of a cycle of updates.
+const CYCLE_VISITS_MAX: usize = 10_000;
+
+/// Whether `to` is reached from `from` along updates links.
+pub(super) fn leads_to(tx: &Transaction<'_>, from: MemoryId, to: MemoryId) -> bool {
+    let mut seen = std::collections::BTreeSet::from([from]);
+    let mut waiting = vec![from];
+    while let Some(memory) = waiting.pop() {
+        if memory == to {
+            return true;
+        }
+        for link in tx.rows().links_from(memory, CYCLE_VISITS_MAX) {
+            if link.relationship == Relationship::Updates && seen.len() < CYCLE_VISITS_MAX && seen.insert(link.target) {
+                waiting.push(link.target);
+            }
+        }
+    }
+    false
 }

@@ -1,28 +1,29 @@
 //! Erases what an author or a session gave to a memory that somebody else supports. From format 5.
 
-use super::clear::mark;
 use super::removal::{self, put_trashed};
 use super::transaction::Transaction;
 use crate::base::format::FormatVersion;
-use crate::base::id::{ErasedId, EvidenceId, Item, MemoryId};
+use crate::base::id::{Item, MemoryId};
 use crate::base::kind::{Confidence, Origin};
-use crate::federation::{FederationKey, RecordKey, Revision, Value, site_of};
+use crate::base::removal_flag::RemovalFlag;
+use crate::federation::{RecordKey, Revision, Value, site_of};
 use crate::governance::erasure::Contribution;
 use crate::graph::attributes::facts;
 use crate::graph::change::ChangeKind;
 use crate::graph::link::Link;
 use crate::graph::memory::{ChangeReason, Evidence, Memory, VectorDraft, Version};
-use crate::graph::removal::{Removal, RemovalCause, RemovalKey};
+use crate::graph::removal::RemovalCause;
 use crate::query::erasure::contribution::{NOBODY, Remainder, without, without_peers_edit};
-use crate::query::ownership::conflict_copy::{self, DELETED_COPIES};
 use crate::query::ownership::{Act, Source, Sources};
 use crate::state::curation::TAG;
-use crate::state::recovery::RemovalRow;
 use crate::state::tables::{Row, TenantKey};
 
+/// Takes the erased authors' words out of a memory. The memory's versions are replayed without their changes, and what remains becomes
+/// the memory's next version.
 pub(super) fn erase(tx: &mut Transaction<'_>, erased: &Contribution) {
     let id = erased.edits.memory;
-    // After a newer edit, the statement would not fit. The search for residue then asks for another run.
+    // The leader computed the remaining statement from one version, and it would not fit after a newer edit. The erasure's search for
+    // residue then asks for another run.
     let Some(sources) =
         Sources::read(tx.rows(), id).filter(|sources| sources.memory.text_version <= erased.edits.version)
     else {
@@ -36,57 +37,27 @@ pub(super) fn erase(tx: &mut Transaction<'_>, erased: &Contribution) {
     };
     let is_unsupported = erased.is_origin && !others().any(Source::supports);
     if is_unsupported && !others().any(Source::may_return) {
-        // Its last support was removed since the leader read it.
-        return super::erasure::erase_memory(tx, id);
+        // The memory has lost its last other support since the leader read it, so all of it is the erased authors'.
+        return removal::erase_memory(tx, id);
     }
-    if sources
-        .lost_edit()
-        .is_some_and(|edit| erased.evidence.contains(&edit.evidence.id))
-    {
-        forget_deleted_copy(tx, id);
-    } else {
-        note_peers_edit(tx, id);
-    }
-    let Remainder {
-        memory: mut new,
-        versions,
-        evidence,
-        lacks_wording,
-        ..
-    } = without(tx.rows(), &sources, erased);
-    // The original's own erasure still needs the evidence of a lost edit.
-    let is_own = |id: &&EvidenceId| sources.lost_edit().is_none_or(|edit| edit.evidence.id != **id);
-    if lacks_wording {
-        super::erasure::take_evidence(tx, id, |one| evidence.contains(&one.id));
-        evidence.iter().filter(is_own).for_each(|id| removal::erase(tx, *id));
+    update_copy_writer(tx, erased, &sources);
+    let remainder = without(tx.rows(), &sources, erased);
+    if remainder.lacks_wording {
+        // This site has no wording of the memory but the erased one. A peer may have another, and then sends it.
+        removal::take_evidence(tx, id, |one| remainder.evidence.contains(&one.id));
+        erase_evidence(tx, &sources, &remainder);
         return removal::drop_unclean(tx, &sources.memory);
     }
-    let old = &sources.memory;
-    // A section's statement does not depend on its author, and a whole handbook would be embedded again.
-    let is_section = tx.format >= FormatVersion::EIGHTH && new.attributes().source().is_some();
-    let is_reworded =
-        (&new.label, &new.content) != (&old.label, &old.content) || (new.author != old.author && !is_section);
-    let is_same = new == *old || (sources.has_facts && facts::are_only_difference(old, &new));
-    let has_lost_text = !is_same
-        || versions
-            .iter()
-            .zip(&sources.versions)
-            .any(|(a, b)| (&a.label, &a.content, &a.tags) != (&b.label, &b.content, &b.tags));
-    let last = Version {
-        replaced_by: crate::base::id::Principal(NOBODY.to_owned()),
-        ..tx.version_of(&new, ChangeReason::Import)
-    };
-    for version in versions.into_iter().chain([last]) {
-        put(
-            tx,
-            sources.is_trashed,
-            TenantKey::Version(id, version.version),
-            Row::Version(Box::new(version)),
-        );
-    }
-    (new.version, new.updated_at) = (old.version.saturating_add(1), tx.now);
+
+    let has_lost_text = has_lost_text(&sources, &remainder);
+    let is_reworded = is_reworded(tx, &sources.memory, &remainder.memory);
+    put_versions(tx, &sources, &remainder);
+    let mut new = remainder.memory.clone();
+    new.version = sources.memory.version.saturating_add(1);
+    new.updated_at = tx.now;
     if is_reworded {
-        (new.statement, new.text_version) = (erased.edits.statement.clone(), new.version);
+        new.statement = erased.edits.statement.clone();
+        new.text_version = new.version;
     }
     detach_edits(tx, &sources, |_| true);
     if sources.is_trashed {
@@ -96,70 +67,90 @@ pub(super) fn erase(tx: &mut Transaction<'_>, erased: &Contribution) {
         if is_reworded {
             tx.set_vector(Item::Memory(id), &VectorDraft::Pending);
         }
-        tx.replace_memory(old, new.clone(), ChangeKind::Updated);
-        super::erasure::take_evidence(tx, id, |one| evidence.contains(&one.id));
-        // A record may have aliases that the memory has lost, as in a rollback.
-        let has_aliases = |head: &Revision| matches!(&head.value, Value::Memory(shared) if !shared.aliases.is_empty());
-        if !is_unsupported
-            && let Some(record) = tx.rows().record(RecordKey::Memory(id))
-            && (has_lost_text || record.heads.len() > 1 || record.heads.iter().any(has_aliases))
-        {
-            // Peers drop their versions of it, too.
-            mark(
-                tx,
-                ErasedId::of_edited_generation(id, record.generation.saturating_add(1)),
-            );
-            tx.revived.insert(Item::Memory(id));
+        tx.replace_memory(&sources.memory, new.clone(), ChangeKind::Updated);
+        removal::take_evidence(tx, id, |one| remainder.evidence.contains(&one.id));
+        if !is_unsupported {
+            clean_at_peers(tx, id, has_lost_text);
         }
     }
-    forget_former(tx, id.into(), &|one| evidence.contains(&one.id));
-    evidence.iter().filter(is_own).for_each(|id| removal::erase(tx, *id));
+
+    removal::drop_former(tx, id.into(), &|one| remainder.evidence.contains(&one.id));
+    erase_evidence(tx, &sources, &remainder);
     if has_lost_text {
         clean_links(tx, erased, &new);
     }
-    // Its other support is in the trash, so it follows, and returns with that.
-    if is_unsupported && let Some(memory) = tx.rows().memory(id) {
-        let cause = tx.removing.cause.replace(RemovalCause::Cleared);
-        super::delete::reopen_replaced(tx, &memory);
-        super::delete::erase(tx, &memory);
-        tx.removing.cause = cause;
+    if is_unsupported {
+        follow_support_into_trash(tx, id);
     }
 }
 
-/// Remembers the source of evidence that a memory loses, so that a later erasure still finds what it contributed.
-pub(super) fn note_former(tx: &mut Transaction<'_>, memory: MemoryId, number: u32, evidence: &Evidence) {
-    let is_gone = || {
-        tx.rows()
-            .removal(memory)
-            .is_some_and(|removal| removal.cause != RemovalCause::Restored && removal.gone_at.is_some())
+/// The memory may be a conflict copy. Its writer is no longer needed if the writer is the one erased, and must be kept otherwise.
+fn update_copy_writer(tx: &mut Transaction<'_>, erased: &Contribution, sources: &Sources) {
+    let is_writer_erased = sources
+        .lost_edit()
+        .is_some_and(|edit| erased.evidence.contains(&edit.evidence.id));
+    if is_writer_erased {
+        removal::drop_copy_writer(tx, erased.edits.memory);
+    } else {
+        removal::note_peers_edit(tx, erased.edits.memory);
+    }
+}
+
+/// A conflict copy shares the evidence of its edit with the original memory. The original's own erasure still needs that piece.
+fn erase_evidence(tx: &mut Transaction<'_>, sources: &Sources, remainder: &Remainder) {
+    for id in &remainder.evidence {
+        if sources.lost_edit().is_none_or(|edit| edit.evidence.id != *id) {
+            removal::erase(tx, *id);
+        }
+    }
+}
+
+fn has_lost_text(sources: &Sources, remainder: &Remainder) -> bool {
+    let (old, new) = (&sources.memory, &remainder.memory);
+    let is_same = new == old || (sources.has_facts && facts::are_only_difference(old, new));
+    let mut versions = remainder.versions.iter().zip(&sources.versions);
+    !is_same || versions.any(|(a, b)| (&a.label, &a.content, &a.tags) != (&b.label, &b.content, &b.tags))
+}
+
+/// Whether the memory needs a new statement and vector. A statement can depend on its author, as "I" does. A section's never does, and
+/// erasing its importer would otherwise embed a whole handbook again.
+fn is_reworded(tx: &Transaction<'_>, old: &Memory, new: &Memory) -> bool {
+    let is_section = tx.format >= FormatVersion::EIGHTH && new.attributes().source().is_some();
+    (&new.label, &new.content) != (&old.label, &old.content) || (new.author != old.author && !is_section)
+}
+
+/// Overwrites the earlier versions with their cleaned forms, and adds one for the state that the erasure replaces.
+fn put_versions(tx: &mut Transaction<'_>, sources: &Sources, remainder: &Remainder) {
+    let last = Version {
+        replaced_by: crate::base::id::Principal(NOBODY.to_owned()),
+        ..tx.version_of(&remainder.memory, ChangeReason::Import)
     };
-    if tx.format >= FormatVersion::FIFTH && !tx.rows().was_erased(evidence.id) && !is_gone() {
-        put_former(tx, memory, number, evidence);
+    for version in remainder.versions.iter().cloned().chain([last]) {
+        let key = TenantKey::Version(sources.memory.id, version.version);
+        put(tx, sources.is_trashed, key, Row::Version(Box::new(version)));
     }
 }
 
-/// A peer erases only what it has, which may not be this site's earlier wordings. This site's own erasure then needs their source.
-pub(super) fn note_erased_source(tx: &mut Transaction<'_>, id: MemoryId, number: u32, evidence: &Evidence) {
-    let rows = tx.rows();
-    let has_earlier_wording = |memory: Memory| {
-        let versions = rows.versions(id, usize::MAX);
-        versions.iter().any(|version| version.content != memory.content)
+/// Peers keep their own versions of a shared memory, which may have the erased words. A new generation makes them drop those.
+fn clean_at_peers(tx: &mut Transaction<'_>, id: MemoryId, has_lost_text: bool) {
+    let Some(record) = tx.rows().record(RecordKey::Memory(id)) else {
+        return;
     };
-    if evidence.id.act().is_none() && rows.memory(id).is_some_and(has_earlier_wording) {
-        put_former(tx, id, number, evidence);
+    // The record can still have aliases that the memory has lost, as after a rollback.
+    let has_aliases = |head: &Revision| matches!(&head.value, Value::Memory(shared) if !shared.aliases.is_empty());
+    if has_lost_text || record.heads.len() > 1 || record.heads.iter().any(has_aliases) {
+        tx.set_flag(RemovalFlag::GenerationErased(id, record.generation.saturating_add(1)));
+        tx.revived.insert(Item::Memory(id));
     }
 }
 
-fn put_former(tx: &mut Transaction<'_>, memory: MemoryId, number: u32, evidence: &Evidence) {
-    if number <= Memory::EVIDENCE_KEPT_MAX {
-        let mut bare = Evidence {
-            text: String::new(),
-            ..evidence.clone()
-        };
-        bare.scope.project.clear();
-        let row = RemovalRow::Trashed(Box::new(Row::Evidence(Box::new(bare))));
-        removal::put(tx, RemovalKey::Former(memory.into(), number, evidence.id.into()), row);
-    }
+/// All other support of the memory is in the trash. The memory goes there too, so that it returns with that support.
+fn follow_support_into_trash(tx: &mut Transaction<'_>, id: MemoryId) {
+    let Some(memory) = tx.rows().memory(id) else { return };
+    let cause = tx.removing.cause.replace(RemovalCause::Cleared);
+    removal::reopen_replaced(tx, &memory);
+    removal::delete_memory(tx, &memory);
+    tx.removing.cause = cause;
 }
 
 /// A peer that has no earlier wording erases only the evidence of an edit. The version that brought the text here then names its
@@ -214,73 +205,6 @@ fn add_missing_version(tx: &mut Transaction<'_>, memory: &Memory, edit: &Evidenc
     };
     tx.put(TenantKey::Version(memory.id, number), Row::Version(Box::new(version)));
     true
-}
-
-/// Before a memory is deleted, notes who wrote its conflict copies, or who wrote it if it is one, so that a later erasure still
-/// finds them.
-pub(super) fn note_lost_edits(tx: &mut Transaction<'_>, memory: &Memory) {
-    let rows = tx.rows();
-    let may_have_conflict = tx.format >= FormatVersion::FIFTH
-        && (memory.version > 1 || memory.evidence_count != 1 || memory.link_count > 0)
-        && rows.record(RecordKey::Memory(memory.id)).is_some();
-    let Some(sources) = may_have_conflict.then(|| Sources::read(rows, memory.id)).flatten() else {
-        return;
-    };
-    for copy in conflict_copy::written_by(rows, &sources, &|source| source.act == Act::Edit) {
-        if let Some(edit) = copy.lost_edit() {
-            note_former(tx, copy.memory.id, 0, &edit.evidence);
-        }
-    }
-    // A peer's edit names no writer.
-    if let Some(edit) = sources
-        .lost_edit()
-        .filter(|edit| edit.evidence.id.bytes() != memory.id.bytes())
-    {
-        let named_after_copy = Evidence {
-            id: EvidenceId::from_bytes(memory.id.bytes()),
-            ..edit.evidence.clone()
-        };
-        note_former(tx, DELETED_COPIES, 0, &named_after_copy);
-    }
-}
-
-/// Before an erasure rewrites a conflict copy's record, notes which peer's edit it keeps, if only that record says so.
-pub(super) fn note_peers_edit(tx: &mut Transaction<'_>, id: MemoryId) {
-    let edit = Sources::read(tx.rows(), id).and_then(|copy| copy.lost_edit().cloned());
-    if let Some(edit) = edit.filter(|edit| edit.evidence.id.bytes() == id.bytes()) {
-        note_former(tx, id, 0, &edit.evidence);
-    }
-}
-
-/// Forgets who wrote a deleted conflict copy, once their text in it is erased or a peer has rewritten it. Returns whether that was
-/// known.
-pub(super) fn forget_deleted_copy(tx: &mut Transaction<'_>, id: MemoryId) -> bool {
-    let key = RemovalKey::Former(DELETED_COPIES.into(), 0, id.into());
-    let is_known = tx.format >= FormatVersion::FIFTH && tx.rows().removal_row(key).is_some();
-    if is_known {
-        tx.delete(TenantKey::Removal(key));
-    }
-    is_known
-}
-
-/// An expiry stays at its site. The erasure of an expired copy that nobody has edited must reach the peers all the same, because
-/// they cannot tell who wrote it.
-pub(super) fn erase_deleted_copy(tx: &mut Transaction<'_>, id: MemoryId) {
-    let is_expired = |removal: Removal| removal.cause == RemovalCause::Expired && removal.version == 1;
-    if forget_deleted_copy(tx, id) && tx.rows().removal(id).is_some_and(is_expired) {
-        tx.delete(TenantKey::Federation(FederationKey::Reach(RecordKey::Memory(id))));
-    }
-}
-
-pub(super) fn forget_former(tx: &mut Transaction<'_>, memory: ErasedId, is_selected: &dyn Fn(&Evidence) -> bool) {
-    for (number, one) in tx
-        .rows()
-        .former_evidence(memory)
-        .into_iter()
-        .filter(|(_, one)| is_selected(one))
-    {
-        tx.delete(TenantKey::Removal(RemovalKey::Former(memory, number, one.id.into())));
-    }
 }
 
 fn put(tx: &mut Transaction<'_>, is_trashed: bool, key: TenantKey, row: Row) {

@@ -2,17 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use super::conflicts::{end_of_validity, has_conflict, last_asserted};
+use super::conflicts::{has_conflict, last_asserted, leads_to};
 use super::policy::check_count;
 use super::transaction::{Transaction, is_open};
-use super::{delete, duplicates, links, remember, resolve};
+use super::{duplicates, links, remember, removal, resolve};
 use crate::base::format::FormatVersion;
 use crate::base::id::{LinkId, MemoryId};
 use crate::base::kind::{Confidence, Relationship};
 use crate::base::scope::name_key;
 use crate::base::time::Millis;
 use crate::graph::link::{Link, Resolution};
-use crate::graph::memory::{ChangeReason, Memory, Version};
+use crate::graph::memory::{ChangeReason, Memory};
 use crate::graph::transcript::Turn;
 use crate::state::command::ResolveConflict;
 use crate::state::curation::{
@@ -134,21 +134,8 @@ fn add(tx: &mut Transaction<'_>, command: &Curate, turns: &[Turn]) -> Vec<Stored
 fn retire(tx: &mut Transaction<'_>, id: MemoryId) {
     let is_fragment = |memory: &Memory| is_extracted(memory) && !is_curated(memory) && is_open(memory, tx.now);
     if let Some(old) = tx.rows().memory(id).filter(is_fragment) {
-        close(tx, old);
+        removal::retire_note(tx, old);
     }
-}
-
-pub(super) fn close(tx: &mut Transaction<'_>, old: Memory) {
-    let closed = Memory {
-        valid_to: Some(end_of_validity(&old, None, tx.now)),
-        ..old.clone()
-    };
-    tx.change_memory(&old, closed, ChangeReason::Ended);
-    let version = Version {
-        note: NOTE.to_owned(),
-        ..tx.version_of(&old, ChangeReason::Ended)
-    };
-    tx.put(TenantKey::Version(old.id, old.version), Row::Version(Box::new(version)));
 }
 
 fn add_link(
@@ -172,7 +159,7 @@ fn add_link(
             rewords = rewords.map(|_| false);
         }
     }
-    let is_cycle = relationship == Relationship::Updates && links::leads_to(tx, target.id, source.id);
+    let is_cycle = relationship == Relationship::Updates && leads_to(tx, target.id, source.id);
     let is_taken = tx.rows().link(link.id).is_some() || tx.rows().link_of(source.id, relationship, target.id).is_some();
     if source.id == target.id || is_cycle || is_taken || links::is_full(tx, source.id) || links::is_full(tx, target.id)
     {
@@ -206,28 +193,6 @@ fn add_link(
         resolve::apply_resolve(tx, &resolution).ok()?;
     }
     Some(link.id)
-}
-
-/// Before a curated memory is erased with its source, reopens those that it replaced: until format 4, only if it reworded them.
-pub(super) fn reopen_reworded(tx: &mut Transaction<'_>, memory: &Memory) {
-    if tx.format >= FormatVersion::FIFTH {
-        return delete::reopen_replaced(tx, memory);
-    }
-    if tx.format < FormatVersion::THIRD || !is_only_curated(memory) {
-        return;
-    }
-    for link in tx.rows().links_from(memory.id, Memory::LINKS_MAX as usize) {
-        let is_reworded = |old: Memory| super::format3_words::rewords(&memory.content, &old.content);
-        if let Some(resolution) = &link.resolution
-            && is_open(memory, tx.now)
-            && match resolution.note.as_str() {
-                NOTE => tx.rows().memory(link.target).is_some_and(is_reworded),
-                note => tx.format >= FormatVersion::FOURTH && note == REWORDED,
-            }
-        {
-            resolve::reverse(tx, &link, resolution);
-        }
-    }
 }
 
 pub(super) fn apply_undo(tx: &mut Transaction<'_>, command: &UndoCuration) -> Result<Outcome, Rejection> {
@@ -268,7 +233,7 @@ fn undo(tx: &mut Transaction<'_>, id: MemoryId) -> Option<()> {
         {
             let is_kept = resolution.is_some() && !goes && link.source != id;
             if !is_kept {
-                resolution.inspect(|resolution| resolve::reverse(tx, &link, resolution));
+                resolution.inspect(|resolution| removal::undo_resolution(tx, &link, resolution));
                 let current = tx.rows().link(link.id)?;
                 tx.cut_link(&current);
             }
@@ -277,7 +242,7 @@ fn undo(tx: &mut Transaction<'_>, id: MemoryId) -> Option<()> {
     let memory = tx.rows().memory(id)?;
     let mut restored = memory.clone();
     if goes {
-        delete::erase(tx, &memory);
+        removal::delete_memory(tx, &memory);
     } else if is_curated(&memory) {
         restored.tags.retain(|tag| tag != TAG);
         tx.change_memory(&memory, restored, ChangeReason::Update);

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use super::clear::mark;
-use super::remember::prefix;
+use super::removal;
+use super::text::prefix;
 use super::transaction::Transaction;
 use crate::base::format::FormatVersion;
-use crate::base::id::{ErasedId, Item, Principal};
+use crate::base::id::{Item, Principal};
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::statement::{Fingerprint, Statement};
 use crate::federation::RecordKey;
 use crate::governance::erasure::{Contribution, ErasedEdits};
@@ -22,7 +23,7 @@ pub(super) fn erase(tx: &mut Transaction<'_>, edits: &ErasedEdits) {
     }
     let id = edits.memory;
     for author in &edits.authors {
-        mark(tx, ErasedId::of_editor(id, &author.0));
+        tx.set_flag(RemovalFlag::EditorErased(id, &author.0));
     }
     let Some(old) = tx.rows().memory(id) else {
         return erase_in_trash(tx, edits);
@@ -39,7 +40,7 @@ pub(super) fn erase(tx: &mut Transaction<'_>, edits: &ErasedEdits) {
     }
     for version in versions.into_iter().chain([tx.version_of(&new, ChangeReason::Import)]) {
         if version.version >= first_affected {
-            mark(tx, ErasedId::of_edited_version(id, version.version));
+            tx.set_flag(RemovalFlag::VersionErased(id, version.version));
         }
         tx.put(TenantKey::Version(id, version.version), Row::Version(Box::new(version)));
     }
@@ -50,14 +51,11 @@ pub(super) fn erase(tx: &mut Transaction<'_>, edits: &ErasedEdits) {
     }
     let kept = new.content.clone();
     tx.replace_memory(&old, new, ChangeKind::Updated);
-    super::erasure::take_evidence(tx, id, |one| quotes_erased(one, &kept, &erased));
+    removal::take_evidence(tx, id, |one| quotes_erased(one, &kept, &erased));
     super::conflicts::refresh_reasons(tx, id);
     // Peers drop their versions of it, too.
     if let Some(record) = tx.rows().record(RecordKey::Memory(id)) {
-        mark(
-            tx,
-            ErasedId::of_edited_generation(id, record.generation.saturating_add(1)),
-        );
+        tx.set_flag(RemovalFlag::GenerationErased(id, record.generation.saturating_add(1)));
     }
     tx.revived.insert(Item::Memory(id));
 }
@@ -92,9 +90,9 @@ fn erase_in_trash(tx: &mut Transaction<'_>, edits: &ErasedEdits) {
         .chain([tx.version_of(&memory, ChangeReason::Import)])
     {
         if version.version >= first_affected {
-            mark(tx, ErasedId::of_edited_version(id, version.version));
+            tx.set_flag(RemovalFlag::VersionErased(id, version.version));
         }
-        super::removal::put_trashed(
+        removal::put_trashed(
             tx,
             TenantKey::Version(id, version.version),
             Row::Version(Box::new(version)),
@@ -104,9 +102,9 @@ fn erase_in_trash(tx: &mut Transaction<'_>, edits: &ErasedEdits) {
     (memory.statement, memory.text_version) = (edits.statement.clone(), memory.version);
     let kept = memory.content.clone();
     tx.delete(TenantKey::Trash(Box::new(TenantKey::Vector(Item::Memory(id)))));
-    super::removal::put_trashed(tx, TenantKey::Memory(id), Row::Memory(Box::new(memory)));
+    removal::put_trashed(tx, TenantKey::Memory(id), Row::Memory(Box::new(memory)));
     for (_, one) in evidence.iter().filter(|(_, one)| quotes_erased(one, &kept, &erased)) {
-        super::removal::erase(tx, one.id);
+        removal::erase(tx, one.id);
     }
 }
 
@@ -121,7 +119,7 @@ pub(super) fn replay(tx: &mut Transaction<'_>, memory: &Memory) -> bool {
     let editors = versions.into_iter().map(|version| version.replaced_by);
     let authors: Vec<Principal> = editors
         .chain(memory.aliases.iter().map(|alias| alias.author.clone()))
-        .filter(|author| rows.is_erased(ErasedId::of_editor(id, &author.0)))
+        .filter(|author| rows.has_flag(RemovalFlag::EditorErased(id, &author.0)))
         .collect();
     if authors.is_empty() {
         return false;
@@ -149,11 +147,11 @@ pub(super) fn replay(tx: &mut Transaction<'_>, memory: &Memory) -> bool {
     );
     // The lost cluster may have marked later versions, whose numbers are now used again.
     for version in memory.version.saturating_add(1)..u32::MAX {
-        let mark = ErasedId::of_edited_version(id, version);
-        if !tx.rows().is_erased(mark) {
+        let flag = RemovalFlag::VersionErased(id, version);
+        if !tx.rows().has_flag(flag) {
             break;
         }
-        tx.delete(TenantKey::Erased(mark));
+        tx.clear_flag(flag);
     }
     true
 }

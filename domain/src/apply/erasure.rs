@@ -1,23 +1,16 @@
 //! Applies the steps of erasures and retention runs.
 
-use std::collections::BTreeSet;
-
-use super::clear::{erase_turn, mark};
-use super::delete::{erase, unname};
 use super::removal;
 use super::transaction::Transaction;
 use crate::base::format::FormatVersion;
-use crate::base::id::{ErasedId, Item, MemoryId, TurnId};
+use crate::base::id::{ErasedId, Item};
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::time::Millis;
-use crate::federation::RecordKey;
 use crate::governance::erasure::record::{ErasureRecord, SelectorKind};
 use crate::governance::erasure::retention::{Retention, Run, RunStatus};
 use crate::governance::erasure::{Step, Target};
-use crate::graph::memory::Evidence;
-use crate::graph::transcript::Turn;
 use crate::query::erasure::expiry::is_still_prunable;
 use crate::query::erasure::retention::check_range;
-use crate::state::curation::is_only_curated;
 use crate::state::outcome::{Outcome, Rejection};
 use crate::state::tables::{Row, TenantKey};
 
@@ -128,7 +121,9 @@ fn prune(tx: &mut Transaction<'_>, run: &mut Run, item: Item) {
             if let Some(memory) = tx.rows().memory(id)
                 && is_still_prunable(tx.rows(), &memory, run.cutoff)
             {
-                run.links = run.links.saturating_add(erase(tx, &memory).deleted_links.into());
+                run.links = run
+                    .links
+                    .saturating_add(removal::delete_memory(tx, &memory).deleted_links.into());
                 run.memories = run.memories.saturating_add(1);
             }
         }
@@ -137,7 +132,7 @@ fn prune(tx: &mut Transaction<'_>, run: &mut Run, item: Item) {
                 && turn.recorded_at < run.cutoff
                 && turn.memories.is_empty()
             {
-                expire_turn(tx, id);
+                removal::expire_turn(tx, id);
                 run.turns = run.turns.saturating_add(1);
             }
         }
@@ -146,19 +141,19 @@ fn prune(tx: &mut Transaction<'_>, run: &mut Run, item: Item) {
 
 pub(super) fn remove(tx: &mut Transaction<'_>, target: &Target) {
     match target {
-        Target::Memory(id) => erase_memory(tx, *id),
+        Target::Memory(id) => removal::erase_memory(tx, *id),
         Target::Contribution(erased) => super::contribution::erase(tx, erased),
         Target::Curation(turn) => super::notes::curate_again(tx, *turn),
         Target::Record(record) => {
             removal::put_erasure(tx, ErasureRecord { at: tx.now, ..*record });
             tx.removing.screens_undo.insert(record.kind);
         }
-        Target::Marks(marks) => marks.iter().for_each(|id| mark(tx, *id)),
+        Target::Marks(marks) => marks.iter().for_each(|id| tx.set_flag_key(*id)),
         Target::ProjectName(name) => super::project_name::erase(tx, name),
         // Noted in the retention row.
         Target::EarlierDeletions => _ = tx.removing.screens_undo.insert(SelectorKind::Text),
         Target::Evidence(memory, ids) => {
-            remove_evidence(tx, *memory, |evidence| ids.contains(&evidence.id));
+            removal::delete_evidence(tx, *memory, |evidence| ids.contains(&evidence.id));
             ids.iter().for_each(|id| removal::erase(tx, *id));
         }
         Target::Edits(edits) => super::edits::erase(tx, edits),
@@ -166,38 +161,38 @@ pub(super) fn remove(tx: &mut Transaction<'_>, target: &Target) {
             if let Some(link) = tx.rows().link(*id)
                 && let Some(resolution) = &link.resolution
             {
-                super::resolve::reverse(tx, &link, resolution);
+                removal::undo_resolution(tx, &link, resolution);
             }
         }
         Target::Merges(memory, versions) => {
             super::duplicates::undo(tx, *memory, versions);
             for version in versions {
-                mark(tx, ErasedId::of_merge(*memory, *version));
+                tx.set_flag(RemovalFlag::MergeErased(*memory, *version));
             }
         }
         Target::Turn(id) => {
-            mark_as_requested(tx, *id);
-            delete_turn(tx, *id);
+            removal::flag_as_erased(tx, *id);
+            removal::delete_turn(tx, *id);
             removal::erase(tx, *id);
         }
         Target::Link(id) => {
             removal::erase(tx, *id);
             if let Some(link) = tx.rows().link(*id) {
-                removal::link(tx, &link, false);
+                removal::record_link(tx, &link, false);
                 tx.cut_link(&link);
-                // So that the restore of an older backup removes it, too.
-                mark(tx, ErasedId::from_bytes(id.bytes()));
+                // An older backup still has the link. The flag makes a restore of that backup remove the link too.
+                tx.set_flag(RemovalFlag::gone(*id));
             }
         }
         Target::Title(project, session) => {
-            remove_title(tx, project, session);
-            removal::erase_title(tx, project, session);
+            removal::remove_title(tx, project, session);
+            removal::remove_trashed_title(tx, project, session);
         }
         // Withdrawn together, after the other targets.
         Target::Approval(_) => {}
         Target::Session(project, session) => {
             removal::purge(tx, ErasedId::of_session(project, session));
-            remove_title(tx, project, session);
+            removal::remove_title(tx, project, session);
             let rows = tx.rows();
             if rows.session(project, session).is_some() && rows.turns_of_session(project, session, 1).is_empty() {
                 let counted = u64::from(!session.is_empty());
@@ -206,136 +201,4 @@ pub(super) fn remove(tx: &mut Transaction<'_>, target: &Target) {
             }
         }
     }
-}
-
-/// If it was merged since it was selected, its text is now in the memory that it was merged into.
-pub(super) fn erase_memory(tx: &mut Transaction<'_>, id: MemoryId) {
-    mark_as_requested(tx, tx.rows().follow(id));
-    if let Some(memory) = tx.rows().resolved(id) {
-        super::delete::reopen_replaced(tx, &memory);
-        erase(tx, &memory);
-    } else if tx.format >= FormatVersion::THIRD {
-        super::contribution::erase_deleted_copy(tx, id);
-        tx.erased_late.push(RecordKey::Memory(tx.rows().follow(id)));
-        removal::erase(tx, tx.rows().follow(id));
-    }
-}
-
-/// Tells an erasure from a deletion, which an import can undo.
-fn mark_as_requested(tx: &mut Transaction<'_>, id: impl Into<ErasedId>) {
-    if tx.format >= FormatVersion::THIRD {
-        mark(tx, ErasedId::on_request(id));
-    }
-}
-
-/// Removes a turn on request, with its session's title. It does not read the text, so it also removes a corrupt turn.
-pub(super) fn delete_turn(tx: &mut Transaction<'_>, id: TurnId) {
-    if let Some((turn, _)) = tx.rows().turn_without_body(id) {
-        remove_turn(tx, &turn);
-        remove_title(tx, &turn.scope.project_key(), &turn.scope.session_id);
-    }
-}
-
-/// The same, but a curator's memories stay too. The caller has chosen those that go.
-pub(super) fn delete_turn_alone(tx: &mut Transaction<'_>, id: TurnId) {
-    let memories = tx.rows().turn_row(id).map(|turn| turn.memories);
-    for memory in memories.unwrap_or_default() {
-        take_evidence(tx, memory, |evidence| turn_of(evidence) == Some(id));
-    }
-    if let Some((mut turn, _)) = tx.rows().turn_without_body(id) {
-        turn.memories.clear();
-        remove_turn(tx, &turn);
-        remove_title(tx, &turn.scope.project_key(), &turn.scope.session_id);
-    }
-}
-
-/// Removes a turn for its age. The session keeps a title that does not quote it, as long as it has other turns.
-pub(super) fn expire_turn(tx: &mut Transaction<'_>, id: TurnId) {
-    let rows = tx.rows();
-    let Some((turn, _)) = rows.turn_without_body(id) else {
-        return;
-    };
-    let (project, name) = (turn.scope.project_key(), &turn.scope.session_id);
-    let title = rows.session(&project, name).map(|session| session.title);
-    let loses_title = title.filter(|title| !title.is_empty()).is_some_and(|title| {
-        // Looking for the next turn first avoids a scan over those that were just removed.
-        let is_last = rows
-            .turn_at(&project, name, turn.turn_index.saturating_add(1))
-            .is_none()
-            && rows.turns_of_session(&project, name, 2).len() < 2;
-        is_last || rows.turn(id).is_some_and(|whole| whole.text.starts_with(&title))
-    });
-    remove_turn(tx, &turn);
-    if loses_title {
-        remove_title(tx, &project, name);
-    }
-}
-
-/// Removes a turn and the evidence that quotes it. Memories stay, unless a curator made them from it.
-fn remove_turn(tx: &mut Transaction<'_>, turn: &Turn) {
-    for memory in &turn.memories {
-        remove_evidence(tx, *memory, |evidence| turn_of(evidence) == Some(turn.id));
-    }
-    let (project, session) = (turn.scope.project_key(), &turn.scope.session_id);
-    erase_turn(tx, &project, session, turn.turn_index, turn.id);
-}
-
-/// A title quotes a turn without naming it. The tombstone keeps an import from restoring it.
-pub(super) fn remove_title(tx: &mut Transaction<'_>, project: &str, name: &str) {
-    let Some(mut session) = tx.rows().session(project, name) else {
-        return;
-    };
-    session.title.clear();
-    tx.put(
-        TenantKey::Session(project.to_owned(), name.to_owned()),
-        Row::Session(session),
-    );
-    mark(tx, ErasedId::of_session(project, name));
-}
-
-fn remove_evidence(tx: &mut Transaction<'_>, id: MemoryId, is_selected: impl Fn(&Evidence) -> bool) {
-    // It is a paraphrase of the turn, not a statement of its own.
-    if let Some(memory) = tx
-        .rows()
-        .resolved(id)
-        .filter(|memory| tx.format >= FormatVersion::THIRD && is_only_curated(memory))
-    {
-        let all = tx.rows().evidence(memory.id, usize::MAX);
-        if !all.is_empty() && all.iter().all(|(_, evidence)| is_selected(evidence)) {
-            super::curation::reopen_reworded(tx, &memory);
-            erase(tx, &memory);
-            return;
-        }
-    }
-    take_evidence(tx, id, is_selected);
-}
-
-/// Removes evidence from a memory that stays.
-pub(super) fn take_evidence(tx: &mut Transaction<'_>, id: MemoryId, is_selected: impl Fn(&Evidence) -> bool) {
-    let Some(mut memory) = tx.rows().resolved(id) else {
-        return;
-    };
-    let all = tx.rows().evidence(memory.id, usize::MAX);
-    let (removed, kept): (Vec<_>, Vec<_>) = all.into_iter().partition(|(_, evidence)| is_selected(evidence));
-    if removed.is_empty() {
-        return;
-    }
-    for (number, evidence) in &removed {
-        removal::evidence(tx, memory.id, *number, evidence);
-        tx.delete(TenantKey::Evidence(memory.id, *number));
-        mark(tx, evidence.id);
-    }
-    let turns = |all: &[(u32, Evidence)]| -> BTreeSet<TurnId> {
-        all.iter().filter_map(|(_, evidence)| turn_of(evidence)).collect()
-    };
-    unname(tx, &(&turns(&removed) - &turns(&kept)), memory.id);
-    if kept.is_empty() {
-        // It is now attributed to its author alone (I-22).
-        memory.evidence_count = 0;
-    }
-    tx.rewrite_memory(memory);
-}
-
-fn turn_of(evidence: &Evidence) -> Option<TurnId> {
-    evidence.turn.as_ref().map(|span| span.turn)
 }

@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::remember;
 use super::transaction::{Transaction, project_key};
-use crate::base::id::{ErasedId, MessageId, PairId, TurnId};
+use crate::base::id::{MessageId, PairId, TurnId};
 use crate::base::kind::Origin;
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::scope::Scope;
 use crate::base::statement::Fingerprint;
 use crate::graph::transcript::{Message, Turn};
@@ -33,8 +34,8 @@ pub(super) fn apply_store(tx: &mut Transaction<'_>, command: &StoreMessages) -> 
                 position: u32::try_from(position).unwrap_or(u32::MAX),
             });
         }
-        let was_erased = || ErasedId::of_message(&project_key, session, identity, content);
-        if there.is_none() && !tx.rows().is_erased(was_erased()) {
+        let gone = RemovalFlag::MessageGone(&project_key, session, identity, content);
+        if there.is_none() && !tx.rows().has_flag(gone) {
             fresh.push(message);
         }
         known.insert(identity, (turn, content));
@@ -117,7 +118,14 @@ pub(super) fn apply_remember(tx: &mut Transaction<'_>, command: &RememberMessage
     remember::check_counts(remember)?;
     let turns = match stored_turns(tx, &command.turns, &remember.scope) {
         // Cleared since they were stored: the others are read without them.
-        Err(_) if command.turns.iter().any(|turn| tx.rows().is_erased(*turn)) => return Ok(Outcome::AlreadyExtracted),
+        Err(_)
+            if command
+                .turns
+                .iter()
+                .any(|turn| tx.rows().has_flag(RemovalFlag::gone(*turn))) =>
+        {
+            return Ok(Outcome::AlreadyExtracted);
+        }
         turns => turns?,
     };
     let mut messages = Vec::with_capacity(turns.len());

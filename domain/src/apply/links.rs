@@ -1,5 +1,7 @@
 //! Links that somebody draws.
 
+use super::conflicts::leads_to;
+use super::removal;
 use super::transaction::Transaction;
 use crate::base::id::{LinkId, MemoryId};
 use crate::base::kind::{Confidence, Origin, Relationship};
@@ -7,9 +9,6 @@ use crate::graph::link::{Link, Resolution};
 use crate::graph::memory::Memory;
 use crate::state::command::{StoreLink, UpdateLink};
 use crate::state::outcome::{Outcome, Rejection};
-
-/// Most memories visited in search of a cycle of updates.
-const CYCLE_VISITS_MAX: usize = 10_000;
 
 pub(super) fn apply_store_link(tx: &mut Transaction<'_>, command: &StoreLink) -> Result<Outcome, Rejection> {
     let relationship = command.relationship;
@@ -95,7 +94,7 @@ pub(super) fn apply_delete_link(
     let deleted = found.is_some();
     if let Some(link) = found {
         check_version(&link, expected_version)?;
-        super::removal::link(tx, &link, false);
+        removal::record_link(tx, &link, false);
         tx.cut_link(&link);
     }
     Ok(Outcome::LinkDeleted { id, deleted })
@@ -125,21 +124,4 @@ pub(super) fn is_full(tx: &Transaction<'_>, memory: MemoryId) -> bool {
     tx.rows()
         .memory(memory)
         .is_some_and(|memory| memory.link_count >= Memory::LINKS_MAX)
-}
-
-/// Whether `to` is reached from `from` along updates links.
-pub(super) fn leads_to(tx: &Transaction<'_>, from: MemoryId, to: MemoryId) -> bool {
-    let mut seen = std::collections::BTreeSet::from([from]);
-    let mut waiting = vec![from];
-    while let Some(memory) = waiting.pop() {
-        if memory == to {
-            return true;
-        }
-        for link in tx.rows().links_from(memory, CYCLE_VISITS_MAX) {
-            if link.relationship == Relationship::Updates && seen.len() < CYCLE_VISITS_MAX && seen.insert(link.target) {
-                waiting.push(link.target);
-            }
-        }
-    }
-    false
 }

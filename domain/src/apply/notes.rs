@@ -1,18 +1,17 @@
 //! Confirms, demotes and retires a curator's earlier notes. A note that a person has edited is explicit, and stays as it is.
 
-use super::curation::{apply_curate, close};
+use super::curation::apply_curate;
 use super::duplicates::united;
 use super::policy::check_count;
-use super::remember::prefix;
+use super::removal;
+use super::text::prefix;
 use super::transaction::{Transaction, is_open};
-use crate::base::format::FormatVersion;
-use crate::base::id::{MemoryId, TurnId};
+use crate::base::id::TurnId;
 use crate::graph::memory::{ChangeReason, Evidence, Memory, TurnSpan};
-use crate::graph::removal::{RemovalCause, RemovalKey};
+use crate::graph::removal::RemovalKey;
 use crate::graph::transcript::Turn;
-use crate::query::trash::{FIRST_ID, LAST_ID};
 use crate::state::command::NewEvidence;
-use crate::state::curation::{Curate, CurateNotes, DEMOTED, NOTE, NoteChange, OPERATIONS_MAX, is_curated};
+use crate::state::curation::{Curate, CurateNotes, DEMOTED, NoteChange, OPERATIONS_MAX, is_curated};
 use crate::state::outcome::{Outcome, Rejection};
 use crate::state::recovery::RemovalRow;
 use crate::state::tables::{Row, TenantKey};
@@ -40,10 +39,10 @@ pub(super) fn apply_notes(tx: &mut Transaction<'_>, command: &CurateNotes) -> Re
             NoteChange::Confirm(evidence) => confirm(tx, curate, &note, &evidence).unwrap_or_default(),
             // The note stands for a replacement in the same words.
             _ if done.memories.iter().any(|stored| stored.id == note.id) => {}
-            NoteChange::Retire => close(tx, note),
+            NoteChange::Retire => removal::retire_note(tx, note),
             NoteChange::RetireBy(turn) => {
-                super::removal::put(tx, RemovalKey::Retired(turn.into(), note.id.into()), RemovalRow::Index);
-                close(tx, note);
+                removal::put(tx, RemovalKey::Retired(turn.into(), note.id.into()), RemovalRow::Index);
+                removal::retire_note(tx, note);
             }
             NoteChange::Demote => {
                 let tags = united(tx.format, &note.tags, &[DEMOTED.to_owned()]);
@@ -90,51 +89,6 @@ fn confirm(tx: &mut Transaction<'_>, command: &Curate, note: &Memory, new: &NewE
     turn.memories.push(note.id);
     tx.put(TenantKey::Turn(turn.id), Row::Turn(Box::new(turn)));
     Some(())
-}
-
-fn retired_by(tx: &Transaction<'_>, turn: TurnId) -> Vec<Memory> {
-    if tx.format < FormatVersion::FIFTH {
-        return Vec::new();
-    }
-    let [first, last] = [FIRST_ID, LAST_ID].map(|note| RemovalKey::Retired(turn.into(), note));
-    let notes = tx.rows().indexed(first, last, usize::MAX).into_iter();
-    notes
-        .filter_map(|id| tx.rows().memory(MemoryId::from_bytes(id.bytes())))
-        .collect()
-}
-
-/// Before a turn is removed, makes the notes that it retired current again. A turn that has only aged was still right.
-pub(super) fn reopen_retired(tx: &mut Transaction<'_>, turn: TurnId) {
-    if tx.removing.cause == Some(RemovalCause::Expired) {
-        return;
-    }
-    for note in retired_by(tx, turn) {
-        let before = tx
-            .rows()
-            .versions(note.id, usize::MAX)
-            .into_iter()
-            .find(|version| version.valid_to != note.valid_to);
-        if let Some(open) = before.filter(|version| version.note == NOTE && note.superseded_by.is_none()) {
-            let valid_to = open.valid_to.filter(|end| *end > note.valid_from);
-            tx.change_memory(
-                &note,
-                Memory {
-                    valid_to,
-                    ..note.clone()
-                },
-                ChangeReason::Reopen,
-            );
-        }
-    }
-}
-
-/// For a turn that returns from the trash.
-pub(super) fn retire_again(tx: &mut Transaction<'_>, turn: TurnId) {
-    for note in retired_by(tx, turn) {
-        if is_curated(&note) && is_open(&note, tx.now) {
-            close(tx, note);
-        }
-    }
 }
 
 /// Sets the curator's progress in a session back to this turn.

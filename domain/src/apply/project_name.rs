@@ -1,11 +1,10 @@
 //! Removes the name of an erased project from the rows that outlive its contents.
 
-use super::clear::mark;
-use super::import::turns::note_project;
 use super::transaction::Transaction;
+use super::turn_rows::note_project;
 use crate::base::format::FormatVersion;
-use crate::base::id::ErasedId;
 use crate::base::owner::{PERSONAL, person_of};
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::scope::Scope;
 use crate::governance::erasure::ProjectName;
 use crate::state::tables::{Row, TenantKey};
@@ -26,7 +25,7 @@ pub(super) fn erase(tx: &mut Transaction<'_>, name: &ProjectName) {
     let placeholder = placeholder(tx, key);
     for id in &name.tombstones {
         // What was deleted before the erasure must not be undeleted.
-        mark(tx, ErasedId::on_request(*id));
+        tx.set_flag(RemovalFlag::erased(*id));
         if let Some(mut tombstone) = tx.rows().tombstone(*id) {
             tombstone
                 .of
@@ -53,7 +52,7 @@ pub(super) fn erase(tx: &mut Transaction<'_>, name: &ProjectName) {
         }
         tx.put(TenantKey::Approvals, Row::Approvals(approvals));
     }
-    mark(tx, ErasedId::of_project(key));
+    tx.set_flag(RemovalFlag::ProjectErased(key));
     if is_empty(tx, key) {
         for session in tx.rows().sessions(Some(key), usize::MAX) {
             tx.count(key, |counters| {
@@ -82,7 +81,7 @@ fn is_empty(tx: &Transaction<'_>, key: &str) -> bool {
 pub(super) fn replay(tx: &mut Transaction<'_>) {
     let rows = tx.rows();
     let keys = rows.project_keys("", usize::MAX).into_iter();
-    let erased = keys.filter(|key| rows.is_erased(ErasedId::of_project(key)) && is_empty(tx, key));
+    let erased = keys.filter(|key| rows.has_flag(RemovalFlag::ProjectErased(key)) && is_empty(tx, key));
     let mut names: std::collections::BTreeMap<String, ProjectName> = erased
         .map(|key| {
             (

@@ -1,5 +1,6 @@
 //! Turns, memories and links of one call, in one step: all of it or nothing.
 
+use super::text::prefix;
 use super::transaction::{Transaction, project_key};
 use super::{conflicts, duplicates};
 use crate::base::id::{Item, LinkId, MemoryId, PairId};
@@ -393,13 +394,4 @@ fn store_link(
 
 fn count_u32(count: usize) -> u32 {
     u32::try_from(count).unwrap_or(u32::MAX)
-}
-
-/// The longest prefix of at most `bytes_max` bytes that ends on a character boundary.
-pub(super) fn prefix(text: &str, bytes_max: usize) -> &str {
-    let mut end = text.len().min(bytes_max);
-    while !text.is_char_boundary(end) {
-        end -= 1;
-    }
-    text.get(..end).unwrap_or_default()
 }

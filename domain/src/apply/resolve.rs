@@ -1,6 +1,7 @@
 //! Settling a conflict: the loser ends, stays in history, and may win again later.
 
 use super::conflicts::end_of_validity;
+use super::removal;
 use super::transaction::Transaction;
 use crate::base::id::MemoryId;
 use crate::graph::link::{Link, Resolution};
@@ -38,7 +39,7 @@ pub(super) fn apply_resolve(tx: &mut Transaction<'_>, command: &ResolveConflict)
         ..command.clone()
     };
     check_end(tx, command, &link)?;
-    reverse(tx, &link, &before);
+    removal::undo_resolution(tx, &link, &before);
     let loser_valid_to_before = command
         .winner
         .and_then(|winner| close_loser(tx, command, link.other_end(winner), winner));
@@ -69,22 +70,6 @@ fn check_end(tx: &Transaction<'_>, command: &ResolveConflict, link: &Link) -> Re
             why: format!("must lie after the losing memory's valid_from ({start})"),
         }),
         _ => Ok(()),
-    }
-}
-
-/// Undoes an earlier resolution of this link.
-pub(super) fn reverse(tx: &mut Transaction<'_>, link: &Link, before: &Resolution) {
-    let (Some(winner), Some(valid_to)) = (before.winner, before.loser_valid_to_before) else {
-        return;
-    };
-    let Some(loser) = tx.rows().memory(link.other_end(winner)) else {
-        return;
-    };
-    if loser.superseded_by == Some(winner) {
-        let mut reopened = loser.clone();
-        reopened.valid_to = valid_to;
-        reopened.superseded_by = None;
-        tx.change_memory(&loser, reopened, ChangeReason::Reopen);
     }
 }
 

@@ -6,15 +6,15 @@ mod repeat;
 
 use std::collections::BTreeSet;
 
-use super::clear::erase_turn;
-use super::delete::{erase, unname};
-use super::remember::prefix;
+use super::text::prefix;
 use super::transaction::Transaction;
 use super::{federation, moving, next_stamp, removal};
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, LinkId, MemoryId, Principal, TenantId, TurnId};
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::time::{Millis, Stamp};
 use crate::cluster::meta::ApiKey;
+use crate::cluster::sign_in::{PeerName, SignInRecord};
 use crate::governance::approval::Status;
 use crate::governance::members::Projects;
 use crate::graph::change::ChangeKind;
@@ -41,12 +41,15 @@ pub fn is_backed_up(key: &Key, row: &Row, only: Option<&TenantId>) -> bool {
         (Key::Shard(ShardKey::LastStamp), _) => return true,
         // A later erasure or rejection of a held write leaves no record that a restore could replay.
         (Key::Tenant(_, TenantKey::Held(_)), _) => return false,
-        // These describe the old nodes and shards. Sign-ins are left out so that no ended grant returns.
+        // Sign-ins are left out so that no ended grant returns. The names of peers' authors are stored like them.
+        (Key::Shard(ShardKey::SignIn(key)), _) => {
+            return PeerName::of_row(key).is_some_and(|name| only.is_none_or(|tenant| *tenant == name.tenant));
+        }
+        // These describe the old nodes and shards.
         (
             Key::Shard(
                 ShardKey::Placement
                 | ShardKey::JoinToken(_)
-                | ShardKey::SignIn(_)
                 | ShardKey::Format
                 | ShardKey::RequestAge(..)
                 | ShardKey::Gate(_)
@@ -160,6 +163,17 @@ pub fn load(tables: &mut dyn Tables, key: Key, mut row: Row) {
     }
 }
 
+/// Writes a name from a backup, with the rows that count and expire it, which a backup lacks.
+#[doc(hidden)]
+pub fn load_peer_name(tables: &mut dyn Tables, now: Millis, name: PeerName, record: SignInRecord) {
+    // Only a change that expects a version can be rejected.
+    drop(super::sign_in::apply(
+        tables,
+        &PeerName::change(name.name, Some(record)),
+        now,
+    ));
+}
+
 /// The effect of one erasure record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Replayed {
@@ -216,7 +230,7 @@ pub fn replay(tables: &mut dyn Tables, now: Stamp, key: Key, row: Row) -> Replay
                 && rows.turn_row(hidden.turn).is_some()
             {
                 change(tables, &tenant, now, &|tx| {
-                    super::forget::hide_in_any_format(tx, hidden)
+                    removal::hide_spans_in_any_format(tx, hidden)
                 });
             }
             Replayed::Nothing
@@ -234,8 +248,8 @@ pub fn replay(tables: &mut dyn Tables, now: Stamp, key: Key, row: Row) -> Replay
             let memory = rows.memory(id);
             if let Some(memory) = &memory {
                 change(tables, &tenant, now, &|tx| {
-                    super::delete::reopen_replaced(tx, memory);
-                    erase(tx, memory);
+                    removal::reopen_replaced(tx, memory);
+                    removal::delete_memory(tx, memory);
                 });
             }
             // The original tombstone has the receipt that the caller was given.
@@ -268,7 +282,7 @@ fn drop_replaced_metadata(tx: &mut Transaction<'_>) {
             after = Some(last.id);
             for old in page.into_iter().filter(|memory| !memory.metadata.is_empty()) {
                 let mut later = old.version..old.version.saturating_add(Memory::VERSIONS_KEPT_MAX);
-                if !later.any(|version| tx.rows().is_erased(ErasedId::of_replaced_metadata(old.id, version))) {
+                if !later.any(|version| tx.rows().has_flag(RemovalFlag::MetadataReplaced(old.id, version))) {
                     continue;
                 }
                 let new = Memory {
@@ -313,7 +327,7 @@ fn replay_removal(tables: &mut dyn Tables, now: Stamp, tenant: TenantId, id: Era
             .link(LinkId::from_bytes(id.bytes()))
             .filter(|_| is_own_removal)
         {
-            removal::link(tx, &link, false);
+            removal::record_link(tx, &link, false);
             tx.cut_link(&link);
         }
     });
@@ -341,7 +355,7 @@ fn sweep_trash(tx: &mut Transaction<'_>) {
 
 fn has_erased_edit(tx: &Transaction<'_>, memory: &Memory) -> bool {
     tx.rows()
-        .is_erased(ErasedId::of_edited_version(memory.id, memory.version))
+        .has_flag(RemovalFlag::VersionErased(memory.id, memory.version))
 }
 
 /// Ends a restored key no later than a newer backup says.
@@ -445,30 +459,32 @@ fn sweep_evidence(tx: &mut Transaction<'_>, memory: &Memory) {
         }
         // A peer erased the edit. This site's copy goes, and the peer keeps its own.
         tx.removing.cause = Some(RemovalCause::Expired);
-        erase(tx, memory);
+        removal::delete_memory(tx, memory);
         tx.removing.cause = None;
         return;
     }
     let rows = tx.rows();
     let turn_of = |evidence: &Evidence| evidence.turn.as_ref().map(|span| span.turn);
-    let is_going = |turn: TurnId| rows.is_erased(turn) && rows.turn(turn).is_some();
+    let is_going = |turn: TurnId| rows.has_flag(RemovalFlag::gone(turn)) && rows.turn(turn).is_some();
     let (erased, kept): (Vec<_>, Vec<_>) = rows
         .evidence_of(memory, Memory::EVIDENCE_KEPT_MAX as usize + 1)
         .into_iter()
         .partition(|(_, evidence)| {
-            rows.is_erased(evidence.id) || rows.was_erased(evidence.id) || turn_of(evidence).is_some_and(is_going)
+            rows.has_flag(RemovalFlag::gone(evidence.id))
+                || rows.was_erased(evidence.id)
+                || turn_of(evidence).is_some_and(is_going)
         });
     if erased.is_empty() {
         return;
     }
     for (number, evidence) in &erased {
-        removal::evidence(tx, memory.id, *number, evidence);
+        removal::record_evidence(tx, memory.id, *number, evidence);
         tx.delete(TenantKey::Evidence(memory.id, *number));
     }
     let turns = |all: &[(u32, Evidence)]| -> BTreeSet<TurnId> {
         all.iter().filter_map(|(_, evidence)| turn_of(evidence)).collect()
     };
-    unname(tx, &(&turns(&erased) - &turns(&kept)), memory.id);
+    removal::unlink_from_turns(tx, &(&turns(&erased) - &turns(&kept)), memory.id);
     if kept.is_empty() {
         // It rests on its author alone (I-22).
         tx.rewrite_memory(Memory {
@@ -479,7 +495,7 @@ fn sweep_evidence(tx: &mut Transaction<'_>, memory: &Memory) {
     let versions = tx.rows().versions(memory.id, Memory::VERSIONS_KEPT_MAX as usize);
     let numbers = versions.iter().map(|version| version.version);
     let merges: Vec<u32> = numbers
-        .filter(|number| tx.rows().is_erased(ErasedId::of_merge(memory.id, *number)))
+        .filter(|number| tx.rows().has_flag(RemovalFlag::MergeErased(memory.id, *number)))
         .collect();
     super::duplicates::undo(tx, memory.id, &merges);
 }
@@ -490,21 +506,21 @@ fn sweep_session(tx: &mut Transaction<'_>, project: &str, mut session: Session) 
     let (erased, kept): (Vec<_>, Vec<_>) = rows
         .turns_of_session(project, &name, usize::MAX)
         .into_iter()
-        .partition(|(_, id)| rows.is_erased(*id));
-    let is_marked = rows.is_erased(ErasedId::of_session(project, &name));
+        .partition(|(_, id)| rows.has_flag(RemovalFlag::gone(*id)));
+    let is_marked = rows.has_flag(RemovalFlag::TitleRemoved(project, &name));
     if erased.is_empty() && !is_marked {
         return;
     }
     for (index, id) in &erased {
-        erase_turn(tx, project, &name, *index, *id);
+        removal::delete_turn_rows(tx, project, &name, *index, *id);
     }
     let key = TenantKey::Session(project.to_owned(), name.clone());
     if is_marked && kept.is_empty() && !erased.is_empty() {
         if !name.is_empty() {
             tx.count(project, |c| c.sessions = c.sessions.saturating_sub(1));
         }
-        removal::session(tx, project, &name);
-        removal::erase_title(tx, project, &name);
+        removal::record_session(tx, project, &name);
+        removal::remove_trashed_title(tx, project, &name);
         tx.delete(key);
         return;
     }

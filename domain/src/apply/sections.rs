@@ -1,17 +1,17 @@
-//! Keeps the rows of sections in step with their memories, and applies the import of a page. From format 8.
+//! Applies the import of a page. From format 8.
 
 use std::sync::LazyLock;
 
+use super::text::prefix;
 use super::transaction::Transaction;
-use super::{delete, links, remember, removal, resolve};
-use crate::base::format::FormatVersion;
-use crate::base::id::{ErasedId, Item, MemoryId, Principal};
+use super::{links, remember, removal, resolve};
+use crate::base::id::{Item, MemoryId, Principal};
 use crate::base::kind::Relationship;
+use crate::base::removal_flag::RemovalFlag;
 use crate::graph::attributes::facts::{self, LineFacts};
 use crate::graph::attributes::{Audience, MemoryAttributes};
 use crate::graph::memory::{ChangeReason, Evidence, Memory};
-use crate::graph::removal::RemovalCause;
-use crate::graph::section::{KEEPER, Presence, SectionRow};
+use crate::graph::section::KEEPER;
 use crate::query::ownership::Act;
 use crate::state::command::{ResolveConflict, StoreLink, UpdateMemory};
 use crate::state::outcome::{Outcome, Rejection};
@@ -19,42 +19,6 @@ use crate::state::sections::{ChangeSections, Ending, Revision};
 use crate::state::tables::{Row, TenantKey};
 
 static KEEPER_PRINCIPAL: LazyLock<Principal> = LazyLock::new(|| Principal(KEEPER.to_owned()));
-
-/// After a clear or a rollback, a page starts anew. Otherwise the row stays, so that an import knows what became of its section.
-pub(super) fn note_removal(tx: &mut Transaction<'_>, memory: &Memory) {
-    let is_undone = matches!(
-        tx.removing.cause,
-        Some(RemovalCause::Cleared | RemovalCause::RolledBack)
-    );
-    let has_mark = || {
-        let marks = [ErasedId::on_request(memory.id), ErasedId::of_deletion(memory.id)];
-        marks.into_iter().any(|mark| tx.rows().is_erased(mark))
-    };
-    if is_undone && !tx.removing.needs_trash && !has_mark() {
-        unindex(tx, memory);
-    } else {
-        index(tx, memory, Presence::Gone);
-    }
-}
-
-/// Called for every memory that is written.
-pub(super) fn index(tx: &mut Transaction<'_>, memory: &Memory, presence: Presence) {
-    if tx.format >= FormatVersion::EIGHTH
-        && let Some((key, row)) = SectionRow::of(memory)
-    {
-        let row = SectionRow { presence, ..row };
-        tx.put(TenantKey::Section(key), Row::Section(Box::new(row)));
-    }
-}
-
-/// Called before a memory gets a new state, which may be in another page or in none.
-pub(super) fn unindex(tx: &mut Transaction<'_>, memory: &Memory) {
-    if tx.format >= FormatVersion::EIGHTH
-        && let Some((key, _)) = SectionRow::of(memory)
-    {
-        tx.delete(TenantKey::Section(key));
-    }
-}
 
 pub(super) fn apply(tx: &mut Transaction<'_>, command: &ChangeSections) -> Result<Outcome, Rejection> {
     let project = command.remember.scope.project_key();
@@ -96,7 +60,7 @@ pub(super) fn apply(tx: &mut Transaction<'_>, command: &ChangeSections) -> Resul
     }
     for id in &command.removed {
         if let Some(memory) = tx.rows().memory(*id) {
-            delete::erase(tx, &memory);
+            removal::delete_memory(tx, &memory);
         }
     }
     for (key, row) in &command.rows {
@@ -187,7 +151,7 @@ fn revise(tx: &mut Transaction<'_>, Revision { update, evidence }: &Revision) {
             id,
             turn: None,
             scope: old.scope.clone(),
-            text: remember::prefix(text, Evidence::TEXT_BYTES_MAX).to_owned(),
+            text: prefix(text, Evidence::TEXT_BYTES_MAX).to_owned(),
             observed_at: tx.now,
             author: voucher(tx, &new.tags, &old.scope.project_key()),
         };
@@ -239,6 +203,6 @@ fn end_correction(tx: &mut Transaction<'_>, ending: &Ending) {
 /// Somebody at another site has deleted this memory. If it is a section, no import here may bring it back.
 pub(super) fn note_peers_deletion(tx: &mut Transaction<'_>, memory: &Memory) {
     if memory.attributes().is_document() {
-        super::clear::mark(tx, ErasedId::of_deletion(memory.id));
+        tx.set_flag(RemovalFlag::Deleted(memory.id));
     }
 }

@@ -3,13 +3,13 @@
 
 mod identities;
 mod links;
+mod section_rows;
+pub(super) mod turn_info;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::changes;
-use super::delete::unname;
 use super::lines::dependents::{self, Pending};
-use super::sections;
+use super::{changes, removal};
 use crate::base::format::FormatVersion;
 use crate::base::id::{Item, MemoryId, Principal, TenantId};
 use crate::base::scope::{Scope, name_key};
@@ -41,7 +41,7 @@ pub(super) struct Transaction<'a> {
     pub(super) erased_late: Vec<RecordKey>,
     /// Items that start a new generation, which replaces at every peer what was known of them.
     pub(super) revived: BTreeSet<Item>,
-    pub(super) removing: super::removal::Removing,
+    pub(super) removing: removal::Removing,
     pub(super) pending: Vec<Pending>,
     /// Nothing was ever written to the tenant.
     is_new: bool,
@@ -71,7 +71,7 @@ impl<'a> Transaction<'a> {
             before: None,
             erased_late: Vec::new(),
             revived: BTreeSet::new(),
-            removing: super::removal::Removing::default(),
+            removing: removal::Removing::default(),
             pending: Vec::new(),
             is_new,
             effects,
@@ -83,9 +83,9 @@ impl<'a> Transaction<'a> {
     /// Writes the counters. A command that was rejected is never finished, and wrote nothing before.
     pub(super) fn finish(mut self) {
         dependents::settle(&mut self);
-        super::removal::undo::screen(&mut self);
+        removal::undo::screen(&mut self);
         if self.is_new && self.format >= FormatVersion::FOURTH {
-            super::removal::change_state(&mut self, |state| {
+            removal::change_state(&mut self, |state| {
                 state.default_days = crate::graph::removal::TRASH_DAYS_DEFAULT
             });
         }
@@ -99,13 +99,13 @@ impl<'a> Transaction<'a> {
     }
 
     pub(super) fn put(&mut self, key: TenantKey, mut row: Row) {
-        super::transcripts::before_put(self, &mut row);
+        turn_info::before_put(self, &mut row);
         self.capture(&key);
         self.tables.put(Key::Tenant(self.tenant.clone(), key), row);
     }
 
     pub(super) fn delete(&mut self, key: TenantKey) {
-        super::transcripts::before_delete(self, &key);
+        turn_info::before_delete(self, &key);
         dependents::before_delete(self, &key);
         self.capture(&key);
         self.tables.delete(Key::Tenant(self.tenant.clone(), key));
@@ -177,7 +177,7 @@ impl<'a> Transaction<'a> {
             c.memories_closed += u64::from(closed);
         });
         self.index(&memory, &project_key);
-        sections::index(self, &memory, Presence::Live);
+        section_rows::index(self, &memory, Presence::Live);
         self.set_vector(Item::Memory(memory.id), vector);
         self.changed(Item::Memory(memory.id));
         self.note_memory(ChangeKind::Created, &memory, None);
@@ -237,8 +237,8 @@ impl<'a> Transaction<'a> {
         dependents::before_replace(self, old, &new);
         self.reindex(old, &new, &project_key);
         if old.tags != new.tags {
-            sections::unindex(self, old);
-            sections::index(self, &new, Presence::Live);
+            section_rows::unindex(self, old);
+            section_rows::index(self, &new, Presence::Live);
         }
         self.note_memory(kind, &new, None);
         self.rewrite_memory(new);
@@ -260,7 +260,7 @@ impl<'a> Transaction<'a> {
             c.memories_closed = c.memories_closed.saturating_sub(u64::from(closed));
         });
         self.unindex(memory, &project_key);
-        sections::note_removal(self, memory);
+        section_rows::note_removal(self, memory);
         self.remove_vector(Item::Memory(memory.id));
         self.state.most_connected.retain(|(id, _)| *id != memory.id);
         self.set_usage(memory.id, Usage::default());
@@ -332,7 +332,7 @@ impl<'a> Transaction<'a> {
         let gone = turn_of(number).filter(|turn| turn_of(number.saturating_add(1)) != Some(*turn));
         self.delete(TenantKey::Evidence(memory, number));
         if let Some(turn) = gone {
-            unname(self, &BTreeSet::from([turn]), memory);
+            removal::unlink_from_turns(self, &BTreeSet::from([turn]), memory);
         }
     }
 

@@ -1,10 +1,12 @@
 //! Changing a memory: the old version and wording stay, id, links and evidence stay, nothing is merged.
 
 use super::conflicts;
+use super::text::prefix;
 use super::transaction::Transaction;
 use crate::base::format::FormatVersion;
-use crate::base::id::{ErasedId, Item};
+use crate::base::id::Item;
 use crate::base::kind::Confidence;
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::time::Millis;
 use crate::graph::attributes::facts;
 use crate::graph::attributes::tags::{rebase, survives_update};
@@ -80,12 +82,11 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
     }
     let gains_metadata = tx.format >= FormatVersion::FIFTH && !new.metadata.is_empty();
     if gains_metadata || (tx.format >= FormatVersion::FOURTH && !old.metadata.is_empty()) {
-        let of = if new.metadata == old.metadata {
-            ErasedId::of_kept_metadata
+        tx.set_flag(if new.metadata == old.metadata {
+            RemovalFlag::MetadataKept(old.id, old.version)
         } else {
-            ErasedId::of_replaced_metadata
-        };
-        super::clear::mark(tx, of(old.id, old.version));
+            RemovalFlag::MetadataReplaced(old.id, old.version)
+        });
     }
     if !leaves_unconfirmed(tx, &old, command) {
         confirm(tx, &mut new, &old);
@@ -153,7 +154,7 @@ fn confirm(tx: &mut Transaction<'_>, new: &mut Memory, old: &Memory) {
         id,
         turn: None,
         scope: old.scope.clone(),
-        text: super::remember::prefix(&new.content, Evidence::TEXT_BYTES_MAX).to_owned(),
+        text: prefix(&new.content, Evidence::TEXT_BYTES_MAX).to_owned(),
         observed_at: tx.now,
         author: tx.principal.clone(),
     };

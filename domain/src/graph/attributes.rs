@@ -9,7 +9,7 @@ use crate::base::kind::Kind;
 use crate::base::owner::{is_end_user, person_of};
 use crate::base::time::Millis;
 use crate::governance::repositories::ALL;
-use crate::graph::section::Place;
+use crate::graph::section::SectionLocation;
 
 const FOLDER: &str = "folder";
 const BRANCH: &str = "branch";
@@ -162,14 +162,14 @@ impl MemoryAttributes {
     /// The same at this place of a document.
     #[doc(hidden)]
     #[must_use]
-    pub fn at_place(self, place: &Place) -> Self {
+    pub fn at_place(self, place: &SectionLocation) -> Self {
         self.extended(SECTION, &place.to_text())
     }
 
-    /// Concurrent changes at two sites can leave several. [`Place::of`] chooses.
+    /// Concurrent changes at two sites can leave several. [`SectionLocation::of`] chooses.
     #[doc(hidden)]
-    pub fn places(&self) -> impl Iterator<Item = Place> {
-        self.values(SECTION).filter_map(Place::parse)
+    pub fn places(&self) -> impl Iterator<Item = SectionLocation> {
+        self.values(SECTION).filter_map(SectionLocation::parse)
     }
 
     /// The same in the source of this name.

@@ -3,6 +3,7 @@
 pub mod sentences;
 
 use crate::base::id::{ErasedId, MemoryId, Principal};
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::scope::name_key;
 use crate::base::statement::Fingerprint;
 use crate::base::time::Millis;
@@ -53,12 +54,12 @@ pub fn mark_of_erased_text(project_key: &str, text: &str) -> ErasedId {
     if words.is_empty() {
         words.extend(lower.split_whitespace());
     }
-    ErasedId::of_erased_text(project_key, &words.join(" "))
+    RemovalFlag::TextErased(project_key, &words.join(" ")).key()
 }
 
 /// What a section's memory stores about its place. It has no text.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Place {
+pub struct SectionLocation {
     pub source: u64,
     pub page: u64,
     /// It only orders the sections of a page, and leaves gaps.
@@ -79,7 +80,7 @@ pub struct Place {
     pub units: Vec<u64>,
 }
 
-impl Place {
+impl SectionLocation {
     /// With more, its stored form would exceed what an import or a peer accepts of an attribute.
     pub const UNITS_MAX: usize = 64;
     pub const UNIT_MASK: u64 = (1 << 48) - 1;
@@ -205,12 +206,12 @@ pub enum Presence {
     /// It was deleted before format 8, and only the mark of its statement shows that.
     Withheld = 3,
     /// It is gone, and its file has changed there since.
-    Outgrown = 4,
+    RemovedAndRewritten = 4,
 }
 
 impl Presence {
     pub fn from_number(number: u8) -> Option<Self> {
-        let all = [Self::Live, Self::Gone, Self::Withheld, Self::Outgrown];
+        let all = [Self::Live, Self::Gone, Self::Withheld, Self::RemovedAndRewritten];
         all.into_iter().find(|presence| *presence as u8 == number)
     }
 }
@@ -218,7 +219,7 @@ impl Presence {
 /// What a site knows of one section, also after its memory has gone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SectionRow {
-    pub place: Place,
+    pub place: SectionLocation,
     pub is_named: bool,
     pub presence: Presence,
 }
@@ -226,7 +227,7 @@ pub struct SectionRow {
 impl SectionRow {
     /// The row of a live memory, if that is a section.
     pub fn of(memory: &Memory) -> Option<(SectionKey, Self)> {
-        let place = Place::of(memory)?;
+        let place = SectionLocation::of(memory)?;
         let key = SectionKey::new(&memory.scope.project_key(), place.source, place.page, memory.id);
         let row = Self {
             place,
@@ -244,18 +245,18 @@ mod tests {
 
     #[test]
     fn the_largest_place_fits_an_attribute_and_reads_back() {
-        let place = Place {
+        let place = SectionLocation {
             source: u64::MAX,
             position: 7,
             date: Some(Millis(-5)),
             revised_at: Some(Millis(5)),
             expires_at: Some(Millis(9)),
-            units: vec![Place::UNIT_MASK; Place::UNITS_MAX],
-            ..Place::default()
+            units: vec![SectionLocation::UNIT_MASK; SectionLocation::UNITS_MAX],
+            ..SectionLocation::default()
         };
         let tags = MemoryAttributes::default().at_place(&place).to_tags();
         assert!(tags.iter().all(|tag| tag.len() <= 1_024));
         assert_eq!(MemoryAttributes::from_tags(&tags).places().next(), Some(place));
-        assert_eq!(Place::parse("some words"), None);
+        assert_eq!(SectionLocation::parse("some words"), None);
     }
 }

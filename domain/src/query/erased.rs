@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::base::id::{ErasedId, MemoryId};
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::scope::name_key;
 use crate::graph::memory::Evidence;
 use crate::graph::record::{MemoryRecord, Record};
@@ -25,7 +26,7 @@ impl<'a> Erased<'a> {
 
     fn has(self, id: impl Into<ErasedId>) -> bool {
         let id = id.into();
-        self.left_out.is_some_and(|ids| ids.contains(&id)) || self.rows.is_erased(id)
+        self.left_out.is_some_and(|ids| ids.contains(&id)) || self.rows.has_flag_key(id)
     }
 
     /// A session. Its title is what was said first, so nothing of it is taken from the file: what comes with the session and was
@@ -38,12 +39,7 @@ impl<'a> Erased<'a> {
     pub fn turn(self, turn: &Turn, message: Option<Message>) -> bool {
         let (project, session) = (turn.scope.project_key(), &turn.scope.session_id);
         let as_message = message.is_some_and(|message| {
-            self.has(ErasedId::of_message(
-                &project,
-                session,
-                message.identity,
-                message.content,
-            ))
+            self.has(RemovalFlag::MessageGone(&project, session, message.identity, message.content).key())
         });
         as_message || self.has(turn.id)
     }

@@ -4,7 +4,7 @@ use crate::base::id::MemoryId;
 use crate::base::time::Millis;
 use crate::graph::attributes::facts::{LineFacts, Owner};
 use crate::graph::memory::Memory;
-use crate::graph::section::{Place, Presence, SectionKey, SectionRow};
+use crate::graph::section::{Presence, SectionKey, SectionLocation, SectionRow};
 use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Row, TenantKey};
 
@@ -36,7 +36,7 @@ impl TenantRows<'_> {
     /// The live sections of a memory's page, in their order. Empty if it has no place.
     #[doc(hidden)]
     pub fn page_around(&self, memory: &Memory) -> Vec<(SectionKey, SectionRow)> {
-        let Some(place) = Place::of(memory) else {
+        let Some(place) = SectionLocation::of(memory) else {
             return Vec::new();
         };
         let mut all = self.sections(&memory.scope.project_key(), Some(place.source), Some(place.page));
@@ -51,7 +51,7 @@ impl TenantRows<'_> {
         if !memory.attributes().is_document() {
             return None;
         }
-        let date = match Place::of(memory) {
+        let date = match SectionLocation::of(memory) {
             Some(place) if place.is_edited(memory) => return None,
             Some(place) => {
                 let mut date = place.date.max(place.revised_at);

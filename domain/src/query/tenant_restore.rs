@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, EvidenceId, Item, LinkId, MemoryId, Principal, TurnId};
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::scope::name_key;
 use crate::base::time::Millis;
 use crate::federation::{Attributes, RecordKey, Validity, site_of};
@@ -166,7 +167,7 @@ pub fn effective(rows: TenantRows<'_>, mut difference: Difference, keeps_later: 
     let changes = match &mut difference {
         Difference::Remove(kind, _) => !keeps_later && is_only_ours(rows, *kind, id)?,
         Difference::Hide(passages) => {
-            !rows.was_erased(id) && !rows.is_erased(ErasedId::of_deleted_source(passages.turn))
+            !rows.was_erased(id) && !rows.has_flag(RemovalFlag::HasDeletedPassage(passages.turn))
         }
         Difference::HideSpans(hidden) => {
             !rows.was_erased(id) && rows.hidden_spans(hidden.turn).as_ref() != Some(hidden)

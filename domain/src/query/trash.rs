@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 use super::erasure::residue;
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, EvidenceId, LinkId, MemoryId, TurnId};
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::scope::namespace_of;
 use crate::base::time::Millis;
 use crate::graph::link::Link;
@@ -127,7 +128,7 @@ impl TenantRows<'_> {
 
     /// Also true for an erasure in format 3, which left no removal record.
     pub(crate) fn was_erased(&self, id: impl Into<ErasedId>) -> bool {
-        self.is_erased(ErasedId::on_request(id))
+        self.has_flag(RemovalFlag::erased(id))
     }
 
     /// Whether an item was deleted for good before an erasure searched the tenant, so that it may have the erased text.
@@ -144,7 +145,7 @@ impl TenantRows<'_> {
         self.removal(id).is_some_and(|removal| {
             removal.cause == RemovalCause::Evicted
                 && self.format() >= FormatVersion::FIFTH
-                && self.is_erased(ErasedId::of_edited_version(id, removal.version))
+                && self.has_flag(RemovalFlag::VersionErased(id, removal.version))
         })
     }
 
@@ -204,7 +205,7 @@ impl TenantRows<'_> {
 
     /// What a turn has lost: the memories that were deleted in this tenant, and the statements that a peer or a file gave as deleted.
     pub fn deletions_from(&self, turn: TurnId) -> Vec<ErasedId> {
-        self.trash_dependents(ErasedId::of_deleted_source(turn))
+        self.trash_dependents(RemovalFlag::HasDeletedPassage(turn).key())
     }
 
     pub(crate) fn trashed_links(&self, end: MemoryId) -> Vec<Link> {

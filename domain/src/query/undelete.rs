@@ -3,7 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::id::{ErasedId, EvidenceId, LinkId, MemoryId, derived_uuid};
+use crate::base::id::{EvidenceId, LinkId, MemoryId, derived_uuid};
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::time::Millis;
 use crate::federation::{Reach, RecordKey};
 use crate::graph::memory::{Evidence, Memory};
@@ -30,9 +31,7 @@ impl Undelete {
             Record::Link(link) => {
                 let new = |id: MemoryId| self.renamed.get(&id).copied().unwrap_or(id);
                 let (source, target) = (new(link.source), new(link.target));
-                if (source, target) != (link.source, link.target)
-                    && !rows.is_erased(ErasedId::from_bytes(link.id.bytes()))
-                {
+                if (source, target) != (link.source, link.target) && !rows.has_flag(RemovalFlag::gone(link.id)) {
                     link.id =
                         LinkId::from_bytes(successor(link.id.bytes(), &[source.bytes(), target.bytes()].concat()));
                     (link.source, link.target) = (source, target);
@@ -51,7 +50,7 @@ impl Undelete {
         let new = new_id(rows, old)?;
         let quotes_erased = |(_, evidence): &(u32, Evidence)| {
             let turn = evidence.turn.as_ref();
-            turn.is_some_and(|span| rows.is_erased(ErasedId::on_request(span.turn)))
+            turn.is_some_and(|span| rows.has_flag(RemovalFlag::erased(span.turn)))
         };
         if self.erased.contains(&old) || record.evidence.iter().any(quotes_erased) {
             self.erased.insert(old);
@@ -90,7 +89,7 @@ fn new_id(rows: TenantRows<'_>, old: MemoryId) -> Option<MemoryId> {
         };
         let is_evicted = rows.reach(RecordKey::Memory(deleted)) == Some(Reach::LOCAL);
         if is_evicted
-            || rows.is_erased(ErasedId::on_request(deleted))
+            || rows.has_flag(RemovalFlag::erased(deleted))
             || (tombstone.deleted_at <= rows.retention().unmarked_until() && !was_searched(rows, deleted))
         {
             return None;

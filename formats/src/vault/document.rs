@@ -42,13 +42,13 @@ pub(super) fn is_plain_text(packed: &str) -> bool {
     has_extension(original_path(packed), &PLAIN_TEXT)
 }
 
-pub(super) struct Section {
+pub struct Section {
     /// Its file and its headings.
-    pub(super) label: String,
+    pub label: String,
     /// Counts the sections with that label, so that an edit under another heading leaves it alone.
-    pub(super) number: u32,
+    pub number: u32,
     /// It starts with the label, so that equal words in two places stay two memories.
-    pub(super) content: String,
+    pub content: String,
 }
 
 struct Heading {

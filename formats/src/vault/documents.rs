@@ -1,28 +1,26 @@
-//! Keeps the sections of a document in step with its file (docs/develop/design/documents.md). From format 8.
+//! Reads the files of a source as pages (docs/develop/design/documents.md). From format 8.
 //!
-//! [`Page::read`] parses a file into blocks, and [`Import::plan`] compares those with what is stored.
+//! [`Page::read`] parses a file into blocks, and [`units`] divides those. The crate `waggle-documents` compares them with what is stored.
 
-mod earlier;
+pub mod format_7;
 mod front;
 mod html;
-mod import;
-mod inventory;
-mod known;
 mod markdown;
 mod markup;
-mod matching;
 mod page;
-mod units;
-mod writes;
+pub mod units;
 
+use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::graph::section::{named_source, page_of, unnamed_source};
 
-pub use import::{Departure, Import, Notice, NoticeKind, PagePlan, PageReport};
-pub use inventory::{Inventory, StoredPage, StoredSource, corrected_pages, sources};
 pub use markdown::compact;
 pub use page::{Page, Syntax, has_words, is_draft, is_page};
-pub use writes::{as_section, removals};
+
+/// The ID that every site derives from this name.
+pub fn derived_id(name: &str) -> MemoryId {
+    MemoryId::from_uuid(crate::waggle::fields::derived(name))
+}
 
 /// Longest name of a source.
 pub const SOURCE_NAME_BYTES_MAX: usize = 128;
@@ -47,7 +45,7 @@ impl Source {
         page_of(path, self.is_named())
     }
 
-    fn digest(&self) -> u64 {
+    pub fn digest(&self) -> u64 {
         if self.is_named() {
             named_source(&self.name)
         } else {
@@ -55,7 +53,7 @@ impl Source {
         }
     }
 
-    fn project_key(&self) -> String {
+    pub fn project_key(&self) -> String {
         name_key(&self.project)
     }
 }

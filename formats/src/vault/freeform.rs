@@ -10,7 +10,7 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::facts::{LineFacts, Owner};
 use waggle_domain::graph::attributes::{Category, MemoryAttributes, Placement, Provenance, tags};
 use waggle_domain::graph::memory::{Memory, State};
-use waggle_domain::graph::section::{Place, page_of, unnamed_source};
+use waggle_domain::graph::section::{SectionLocation, page_of, unnamed_source};
 use waggle_language::deleted::generations;
 
 use super::freeform_fields::{add_own_dates, attributes_of, has_all, has_rules, in_folders_of, stored_tags};
@@ -22,7 +22,7 @@ use crate::graph::Graph;
 use crate::waggle::fields::derived;
 
 const LABEL_CHARS_MAX: usize = 80;
-pub(super) const WITHDRAWN_WHOLE: &str = "was imported as one note, which somebody has retired or deleted";
+pub const WITHDRAWN_WHOLE: &str = "was imported as one note, which somebody has retired or deleted";
 
 /// What an import knows about its notes.
 #[derive(Clone, Debug, Default)]
@@ -39,15 +39,15 @@ pub struct NoteOptions {
 
 /// The metadata, in canonical order.
 #[derive(Deserialize, Serialize)]
-pub(super) struct Origin {
+pub struct Origin {
     /// The memory's evidence count after the import. Before format 7, more means that someone else has repeated or edited it.
     evidence: u32,
-    pub(super) note: String,
-    pub(super) part: String,
+    pub note: String,
+    pub part: String,
     /// Empty once the note no longer has this part.
-    pub(super) revision: String,
+    pub revision: String,
     /// A digest of the imported text.
-    pub(super) text: String,
+    pub text: String,
 }
 
 impl Origin {
@@ -56,7 +56,7 @@ impl Origin {
     }
 
     /// Whether the note created `memory`, instead of being merged into it, and is still its only source.
-    pub(super) fn owns(&self, memory: &Memory) -> bool {
+    pub fn owns(&self, memory: &Memory) -> bool {
         let first = self.first_id(&memory.scope.project_key());
         let facts = LineFacts::of(memory);
         let is_only_source = match facts.owner {
@@ -68,7 +68,7 @@ impl Origin {
         is_only_source && generations(first).any(|id| id == memory.id)
     }
 
-    pub(super) fn removed(self) -> String {
+    pub fn removed(self) -> String {
         let revision = String::new();
         Self { revision, ..self }.to_metadata()
     }
@@ -78,7 +78,7 @@ impl Origin {
     }
 }
 
-pub(super) fn first_id(project_key: &str, note: &str, part: &str) -> MemoryId {
+pub fn first_id(project_key: &str, note: &str, part: &str) -> MemoryId {
     MemoryId::from_uuid(derived(&format!("note/{project_key}/{note}/{part}")))
 }
 
@@ -111,7 +111,7 @@ impl<'a> Imported<'a> {
         let mut pages = BTreeSet::new();
         let mut named_pages = BTreeMap::<_, Vec<_>>::new();
         for memory in graph.memories().map(|record| &record.memory) {
-            if let Some(place) = Place::of(memory) {
+            if let Some(place) = SectionLocation::of(memory) {
                 pages.insert((memory.scope.project_key(), place.source, place.page));
                 if memory.attributes().source().is_some() {
                     let page = (memory.scope.project_key(), place.page);
@@ -392,6 +392,6 @@ fn divide(note: &Note, mut whole: StoreMemory) -> Vec<(String, StoreMemory)> {
     numbered.collect()
 }
 
-pub(super) fn digest(text: &str) -> String {
+pub fn digest(text: &str) -> String {
     format!("{:016x}", derived(text).as_u64_pair().1)
 }

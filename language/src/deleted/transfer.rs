@@ -1,8 +1,9 @@
 //! How hidden passages travel in files, and to sites of earlier formats.
 
 use waggle_domain::base::format::FormatVersion;
-use waggle_domain::base::id::{ErasedId, TurnId};
+use waggle_domain::base::id::TurnId;
 use waggle_domain::base::kind::Role;
+use waggle_domain::base::removal_flag::RemovalFlag;
 use waggle_domain::graph::deleted_source::DeletedSource;
 use waggle_domain::graph::hidden::HiddenSpans;
 use waggle_domain::graph::removal::HiddenPassages;
@@ -15,7 +16,7 @@ use super::until_format_7::{all_deleted_passages, hidden_passages, passages};
 pub fn mark_for_export(rows: TenantRows<'_>, turn: &mut Turn) {
     let stored = rows.hidden_ranges(turn.id, turn.text.len()).into_iter();
     let mut sources = Vec::from_iter(stored.map(|range| source_at((range.start, range.end))));
-    if rows.is_erased(ErasedId::of_deleted_source(turn.id)) {
+    if rows.has_flag(RemovalFlag::HasDeletedPassage(turn.id)) {
         match all_deleted_passages(rows, turn) {
             Some(found) => sources.extend(found.into_iter().map(|(span, _)| source_at(span))),
             None => sources = vec![DeletedSource::WholeTurn],
@@ -77,8 +78,9 @@ pub fn passages_for_earlier_site(rows: TenantRows<'_>, id: TurnId) -> Option<Hid
         let passage = found.iter().find(|(span, _)| *span == (range.start, range.end));
         // The receiver bars the statement from the whole project, as this site has.
         let exact = passage.map(|(_, exact)| *exact);
-        statements
-            .extend(exact.filter(|exact| rows.is_erased(ErasedId::of_statement(&turn.scope.project_key(), *exact))));
+        statements.extend(
+            exact.filter(|exact| rows.has_flag(RemovalFlag::StatementDeleted(&turn.scope.project_key(), *exact))),
+        );
     }
     // The receiver hides a repetition by itself, and would never show a whole turn again.
     let is_of_memories = |hidden: HiddenSpans| hidden.spans.iter().all(|span| span.memory.is_some());

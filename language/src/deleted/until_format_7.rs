@@ -3,6 +3,7 @@
 
 use waggle_domain::base::id::{ErasedId, MemoryId, TurnId};
 use waggle_domain::base::kind::Role;
+use waggle_domain::base::removal_flag::RemovalFlag;
 use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::graph::removal::HiddenPassages;
 use waggle_domain::graph::transcript::Turn;
@@ -20,7 +21,7 @@ type Passage = ((usize, usize), Fingerprint);
 
 /// What is hidden of a turn. `None` if all of it is.
 pub(super) fn spans(rows: TenantRows<'_>, turn: &Turn) -> Option<Vec<(usize, usize)>> {
-    if !rows.is_erased(ErasedId::of_deleted_source(turn.id)) {
+    if !rows.has_flag(RemovalFlag::HasDeletedPassage(turn.id)) {
         return (!repeats_deleted(rows, turn)).then(Vec::new);
     }
     let found = all_deleted_passages(rows, turn)?;
@@ -30,13 +31,13 @@ pub(super) fn spans(rows: TenantRows<'_>, turn: &Turn) -> Option<Vec<(usize, usi
 /// What another tenant or site needs to hide the same passages of a turn.
 pub fn hidden_passages(rows: TenantRows<'_>, turn: TurnId) -> Option<HiddenPassages> {
     let turn = rows
-        .is_erased(ErasedId::of_deleted_source(turn))
+        .has_flag(RemovalFlag::HasDeletedPassage(turn))
         .then(|| rows.turn(turn))??;
     let project_key = turn.scope.project_key();
     let found = deleted_passages(rows, &turn);
     let mut statements = Vec::from_iter(found.iter().copied().map(|(_, exact)| exact));
     // The receiver would bar these from the whole project, which an imported file must not cause. It hides the turn instead.
-    let is_imported = |exact: &Fingerprint| !rows.is_erased(ErasedId::of_statement(&project_key, *exact));
+    let is_imported = |exact: &Fingerprint| !rows.has_flag(RemovalFlag::StatementDeleted(&project_key, *exact));
     if is_wholly_hidden(rows, turn.id) || statements.iter().any(is_imported) {
         statements.clear();
     } else if !explains_every_deletion(rows, &turn, &found) {
@@ -68,7 +69,7 @@ fn trashed_statements(rows: TenantRows<'_>, turn: &Turn) -> Vec<Fingerprint> {
 }
 
 fn is_wholly_hidden(rows: TenantRows<'_>, turn: TurnId) -> bool {
-    rows.is_erased(ErasedId::of_imported_deletion(turn, None))
+    rows.has_flag(RemovalFlag::ImportedDeletion(turn, None))
 }
 
 /// The passages of a turn's deleted memories. `None` if one of them cannot be found, as when its memory was in other words.
@@ -89,10 +90,10 @@ fn explains_every_deletion(rows: TenantRows<'_>, turn: &Turn, found: &[Passage])
     let project_key = turn.scope.project_key();
     let mut statements = Vec::new();
     for (_, exact) in found {
-        statements.push(ErasedId::of_statement(&project_key, *exact));
-        statements.push(ErasedId::of_imported_deletion(turn.id, Some(*exact)));
+        statements.push(RemovalFlag::StatementDeleted(&project_key, *exact).key());
+        statements.push(RemovalFlag::ImportedDeletion(turn.id, Some(*exact)).key());
     }
-    let is_memory = |id: &ErasedId| rows.is_erased(ErasedId::of_deletion(MemoryId::from_bytes(id.bytes())));
+    let is_memory = |id: &ErasedId| rows.has_flag(RemovalFlag::Deleted(MemoryId::from_bytes(id.bytes())));
     deletions.iter().all(|id| statements.contains(id) || is_memory(id))
 }
 
@@ -100,8 +101,8 @@ fn deleted_passages(rows: TenantRows<'_>, turn: &Turn) -> Vec<Passage> {
     let project_key = turn.scope.project_key();
     let mut deleted = passages(turn);
     deleted.retain(|(_, exact)| {
-        rows.is_erased(ErasedId::of_statement(&project_key, *exact))
-            || rows.is_erased(ErasedId::of_imported_deletion(turn.id, Some(*exact)))
+        rows.has_flag(RemovalFlag::StatementDeleted(&project_key, *exact))
+            || rows.has_flag(RemovalFlag::ImportedDeletion(turn.id, Some(*exact)))
     });
     deleted
 }
@@ -127,7 +128,7 @@ fn repeats_deleted(rows: TenantRows<'_>, reply: &Turn) -> bool {
         .filter(|_| reply.role == Role::Assistant);
     let id = before.and_then(|index| rows.turn_at(&reply.scope.project_key(), &reply.scope.session_id, index));
     let Some(message) = id
-        .filter(|id| rows.is_erased(ErasedId::of_deleted_source(*id)))
+        .filter(|id| rows.has_flag(RemovalFlag::HasDeletedPassage(*id)))
         .and_then(|id| rows.turn(id))
     else {
         return false;

@@ -1,5 +1,7 @@
 //! One call of one tenant: who, on which shard, and the two things that calls do: read and propose.
 
+mod rights;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,7 +12,6 @@ use waggle_domain::base::id::{Principal, RequestId, TenantId};
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::governance::members::Membership;
 use waggle_domain::governance::permissions::{Permissions, Right};
-use waggle_domain::governance::viewer::Viewer;
 use waggle_domain::state::command::{Command, Request};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -22,6 +23,8 @@ use crate::engine::indexes::{Cover, Reach};
 use crate::engine::{Engine, leader_eligibility};
 use crate::error::CallError;
 use crate::timings::{self, Phase};
+
+pub(crate) use rights::{ReadAccess, Rights};
 
 /// Longest wait of a bounded read for a replica that lags.
 const BOUNDED_WAIT_MAX: Duration = Duration::from_millis(250);
@@ -42,18 +45,14 @@ pub(crate) struct Call {
     pub(crate) shard: ShardId,
     /// Whose turns its work takes.
     pub(crate) flow: Flow,
-    /// None for an unrestricted caller. Every read and proposal of the call applies them.
-    pub(crate) permissions: Option<Permissions>,
-    pub(crate) viewer: Arc<Viewer>,
+    /// Every read and proposal of the call applies them.
+    pub(crate) rights: Rights,
     /// A recall may be served by a follower.
     pub(crate) any_replica: bool,
     /// A model makes the call, at the endpoint for agents.
     pub(crate) is_agent: bool,
     /// What it stores without a project is for no end user.
     pub(crate) is_for_team: bool,
-    hides_end_users: bool,
-    /// `None` if the call has been checked already, so that members do not matter.
-    membership: Option<Arc<Membership>>,
     request: Option<Request>,
 }
 
@@ -116,71 +115,47 @@ impl Call {
             tenant,
             principal,
             shard: owner,
-            permissions,
-            viewer,
+            rights: Rights {
+                permissions,
+                viewer,
+                hides_end_users,
+                membership: Some(Arc::new(membership)),
+            },
             any_replica: context.any_replica,
             is_agent: context.is_agent,
             is_for_team: context.is_for_team,
-            hides_end_users,
-            membership: Some(Arc::new(membership)),
             request,
         })
     }
 
-    /// For erasure and upkeep, which cover personal and restricted projects too and return none of their text.
-    pub(crate) fn privileged(mut self) -> Self {
-        Arc::make_mut(&mut self.viewer).is_privileged = true;
-        self
+    /// The same call, which also reads what this reason justifies.
+    pub(crate) fn with_access(&self, reason: ReadAccess) -> Self {
+        let mut call = self.clone();
+        call.rights.widen(reason);
+        call
     }
 
-    /// For upkeep, and for the steps that complete a write which a member has asked for.
-    pub(crate) fn regardless_of_members(mut self) -> Self {
-        self.membership = None;
-        self
+    /// The call that reads what has been deleted from `project`, so that the caller's write does not store it again.
+    pub(crate) async fn for_deletion_check(&self, project: &str) -> Result<Self, CallError> {
+        let view = self.current_view().await?;
+        let may_write = view.is_none_or(|view| view.allows_project(Right::Write, project));
+        Ok(self.with_access(ReadAccess::DeletionRecords { may_write }))
     }
 
-    /// For a write that names its items by their IDs.
-    pub(crate) const fn showing_end_users(mut self) -> Self {
-        self.hides_end_users = false;
-        self
-    }
-
-    /// What its reads are filtered by. Members are read with the rows, so a change applies to the very next call.
+    /// What the call's reads are filtered by. `None` filters nothing.
     pub(crate) fn view(&self, rows: TenantRows<'_>) -> Option<Permissions> {
-        if self.viewer.is_privileged {
-            return self.permissions.clone();
-        }
-        Some(self.unprivileged_view(rows))
-    }
-
-    /// What the caller may read, whatever this call may change.
-    pub(crate) fn unprivileged_view(&self, rows: TenantRows<'_>) -> Permissions {
-        let mut viewer = Arc::clone(&self.viewer);
-        if viewer.is_privileged {
-            Arc::make_mut(&mut viewer).is_privileged = false;
-        }
-        let standings = self.membership.as_ref().and_then(|caller| rows.standings(caller));
-        Permissions::of_viewer(self.permissions.as_ref(), &viewer)
-            .hiding_end_users(self.hides_end_users)
-            .with_standings(standings.map(Arc::new))
+        self.rights.view(rows)
     }
 
     /// [`Self::view`] as of now.
     pub(crate) async fn current_view(&self) -> Result<Option<Permissions>, CallError> {
-        if self.viewer.is_privileged {
-            return Ok(self.permissions.clone());
+        if self.rights.viewer.is_privileged {
+            return Ok(self.rights.permissions.clone());
         }
         let caller = self.clone();
-        self.unfiltered().read_few(move |_, rows| Ok(caller.view(rows))).await
-    }
-
-    /// For a guard that must know what the caller cannot read.
-    pub(crate) fn unfiltered(&self) -> Self {
-        Self {
-            permissions: None,
-            ..self.clone()
-        }
-        .privileged()
+        self.with_access(ReadAccess::WholeTenant)
+            .read_few(move |_, rows| Ok(caller.view(rows)))
+            .await
     }
 
     /// Whether apply stores the facts of lines.
@@ -189,20 +164,7 @@ impl Call {
     }
 
     pub(crate) fn is_own(&self, author: &Principal) -> bool {
-        *author == self.principal || self.viewer.authors.contains(author)
-    }
-
-    /// For a write that must look at the turns around it, and returns none of their text.
-    pub(crate) fn for_transcript_write(mut self) -> Self {
-        self.permissions = self.permissions.as_ref().map(Permissions::with_writable_transcripts);
-        self
-    }
-
-    /// For reading records of deletions, which belong to no namespace. A caller that may not write to `project` keeps its view.
-    pub(crate) async fn for_deletion_check(&self, project: &str) -> Result<Self, CallError> {
-        let view = self.current_view().await?;
-        let may_write = view.is_none_or(|view| view.allows_project(Right::Write, project));
-        Ok(if may_write { self.unfiltered() } else { self.clone() })
+        *author == self.principal || self.rights.viewer.authors.contains(author)
     }
 
     /// The same caller for a step that is harmless to repeat: its outcome is not kept under the request id.
@@ -393,7 +355,7 @@ impl Call {
                 STANDS_STILL_RETRY_AFTER,
             ));
         }
-        if self.permissions.is_some()
+        if self.rights.permissions.is_some()
             && let Some(outcome) = Box::pin(crate::guards::permissions::authorize(self, &command)).await?
         {
             return Ok(Written { outcome });
@@ -409,7 +371,9 @@ impl Call {
         };
         let proposed = self.engine.propose(self.shard, proposal, self.time_max()).await?;
         match proposed.outcome {
-            Outcome::Rejected(rejection) if self.permissions.is_some() || self.viewer.end_user.is_some() => {
+            Outcome::Rejected(rejection)
+                if self.rights.permissions.is_some() || self.rights.viewer.end_user.is_some() =>
+            {
                 Err(crate::guards::permissions::without_usage(rejection).into())
             }
             Outcome::Rejected(rejection) => Err(rejection.into()),

@@ -2,7 +2,7 @@
 
 use waggle_domain::base::id::{LinkId, MemoryId};
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::section::{Place, Presence, SectionKey, SectionRow};
+use waggle_domain::graph::section::{Presence, SectionKey, SectionLocation, SectionRow};
 use waggle_domain::state::sections::{ChangeSections, Ending, Revision};
 
 use super::generated as pb;
@@ -32,7 +32,7 @@ impl Persisted for SectionRow {
 
     fn from_message(m: Self::Message) -> Result<Self, Malformed> {
         bounded("section.units", m.units.len())?;
-        let place = Place {
+        let place = SectionLocation {
             source: m.source,
             page: m.page,
             position: m.position,

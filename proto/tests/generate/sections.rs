@@ -2,7 +2,7 @@
 
 use waggle_domain::base::id::{ErasedId, LinkId, MemoryId};
 use waggle_domain::governance::erasure::{Erasure, Step, Target};
-use waggle_domain::graph::section::{Place, Presence, SectionKey, SectionRow};
+use waggle_domain::graph::section::{Presence, SectionKey, SectionLocation, SectionRow};
 use waggle_domain::state::command::Command;
 use waggle_domain::state::sections::{ChangeSections, Ending, Revision};
 
@@ -10,7 +10,7 @@ use super::Draw;
 
 impl Draw {
     pub(super) fn section_row(&mut self) -> SectionRow {
-        let place = Place {
+        let place = SectionLocation {
             source: self.u64(),
             page: self.u64(),
             position: self.u64(),
@@ -25,7 +25,12 @@ impl Draw {
         SectionRow {
             place,
             is_named: self.flag(),
-            presence: self.pick(&[Presence::Live, Presence::Gone, Presence::Withheld, Presence::Outgrown]),
+            presence: self.pick(&[
+                Presence::Live,
+                Presence::Gone,
+                Presence::Withheld,
+                Presence::RemovedAndRewritten,
+            ]),
         }
     }
 

@@ -20,6 +20,10 @@ const ARROWS: &[(&str, &[&str])] = &[
         "waggle-formats",
         &["waggle-language", "waggle-domain", "waggle-compress"],
     ),
+    (
+        "waggle-documents",
+        &["waggle-language", "waggle-domain", "waggle-formats"],
+    ),
     ("waggle-shard", &["waggle-domain", "waggle-proto", "waggle-config"]),
     ("waggle-recall", &["waggle-language", "waggle-domain", "waggle-config"]),
     (
@@ -53,6 +57,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "waggle-recall",
             "waggle-store",
             "waggle-formats",
+            "waggle-documents",
             "waggle-federation",
             "waggle-compress",
         ],
@@ -135,6 +140,7 @@ const FOR_TESTS: &[(&str, &str)] = &[
     ("waggle-domain", "waggle-language"),
     ("waggle-language", "waggle-config"),
     ("waggle", "waggle-launcher"),
+    ("waggle-tests", "waggle-chaos"),
 ];
 
 /// Libraries that only some of our crates may name, so that each can be replaced in one place.

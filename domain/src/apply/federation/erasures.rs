@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::Cause;
 use super::records::Records;
 use crate::base::format::FormatVersion;
-use crate::base::id::ErasedId;
+use crate::base::removal_flag::RemovalFlag;
 use crate::federation::{FederationKey, PeerView, Record, RecordKey, Shipped, Value};
 use crate::graph::memory::VectorDraft;
 use crate::query::federation::erasures::{erased_writers, is_erasable_by, last_writer, writing_site};
@@ -27,7 +27,7 @@ impl Records<'_, '_> {
             let is_own = rows.reach(key).is_some_and(|reach| {
                 reach.peers.is_none() || reach.is_owed && (cause != Cause::Erasure || late.contains(&key))
             });
-            if is_own && tombstone.erasure_mark().is_some_and(|mark| rows.is_erased(mark)) {
+            if is_own && tombstone.erasure_mark().is_some_and(|mark| rows.has_flag_key(mark)) {
                 erased.push(tombstone);
             }
         }
@@ -48,7 +48,7 @@ impl Records<'_, '_> {
             Some(writer) => writer == peer,
             // This site has evicted its copy, or that has expired. If it is erased here, the peer may only be echoing that.
             None => {
-                record.erasure_mark().is_some_and(|mark| !rows.is_erased(mark))
+                record.erasure_mark().is_some_and(|mark| !rows.has_flag_key(mark))
                     && last_writer(rows, record).is_none_or(|writer| writer == peer)
             }
         });
@@ -122,7 +122,7 @@ impl Records<'_, '_> {
                 .is_some_and(|(sequence, _)| sequence > acknowledged)
                 && let Some(item) = key.item()
             {
-                crate::apply::clear::mark(self.tx, ErasedId::of_confirmation(peer, item));
+                self.tx.set_flag(RemovalFlag::ErasureConfirmed(peer, item));
             }
         }
     }

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use super::records::Records;
-use crate::apply::clear::mark;
-use crate::apply::delete::unname;
-use crate::apply::import::turns::enter_evidence;
+use crate::apply::removal;
+use crate::apply::turn_rows::enter_evidence;
 use crate::base::id::{EvidenceId, Item, MemoryId};
+use crate::base::removal_flag::RemovalFlag;
 use crate::federation::{RecordKey, Value};
 use crate::graph::memory::{Evidence, Memory};
 use crate::graph::transcript::Turn;
@@ -21,7 +21,7 @@ impl Records<'_, '_> {
             return;
         };
         let Some(Value::Evidence(of, mut evidence)) = self.local_value(&record) else {
-            return mark(self.tx, id);
+            return self.tx.set_flag(RemovalFlag::gone(id));
         };
         let rows = self.tx.rows();
         let memory = rows.resolved(of);
@@ -42,7 +42,7 @@ impl Records<'_, '_> {
                 evidence.turn = None;
             } else if !turn.memories.contains(&memory.id) && turn.memories.len() < Turn::MEMORIES_MAX {
                 turn.memories.push(memory.id);
-                crate::apply::delete::unhide(self.tx, &memory, turn.id);
+                removal::show_passages(self.tx, &memory, turn.id);
                 self.tx.changed(Item::Turn(turn.id));
                 self.tx.changed(Item::Memory(memory.id));
                 self.tx.put(TenantKey::Turn(turn.id), Row::Turn(Box::new(turn)));
@@ -75,7 +75,7 @@ impl Records<'_, '_> {
                 .memory(*id)
                 .is_some_and(|memory| cites(rows.evidence_of(&memory, 1)) || cites(self.evidence_of(&memory)))
             {
-                unname(self.tx, &BTreeSet::from([turn.id]), *id);
+                removal::unlink_from_turns(self.tx, &BTreeSet::from([turn.id]), *id);
             }
         }
     }
@@ -111,7 +111,7 @@ impl Records<'_, '_> {
                 .filter_map(|(_, evidence)| Some(evidence.turn.as_ref()?.turn))
                 .collect()
         };
-        unname(self.tx, &(&turns(&removed) - &turns(&kept)), id);
+        removal::unlink_from_turns(self.tx, &(&turns(&removed) - &turns(&kept)), id);
         if kept.is_empty() {
             // It rests on its author alone (I-22).
             memory.evidence_count = 0;

@@ -8,6 +8,7 @@ use super::records::Records;
 use crate::apply::removal;
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, Item, LinkId, MemoryId};
+use crate::base::removal_flag::RemovalFlag;
 use crate::federation::{FederationKey, Record, RecordKey, Value};
 use crate::graph::change::ChangeKind;
 use crate::graph::memory::{ChangeReason, Memory, Version};
@@ -152,8 +153,8 @@ impl Records<'_, '_> {
             };
             self.renewed.insert(id, renewal);
             if is_erasure {
-                crate::apply::contribution::note_peers_edit(self.tx, id);
-                crate::apply::clear::mark(self.tx, ErasedId::of_edited_generation(id, record.generation));
+                removal::note_peers_edit(self.tx, id);
+                self.tx.set_flag(RemovalFlag::GenerationErased(id, record.generation));
                 // An edit that was made here meanwhile stays, as in any conflict.
                 if let Some(mut own) = own.filter(|_| is_next) {
                     own.heads.retain(|head| head.id.site == self.state.site);
@@ -185,7 +186,7 @@ impl Records<'_, '_> {
                     (&entry.key, self.tx.rows().trashed(&entry.key))
                     && let Some(span) = evidence.turn.filter(|_| parent == ErasedId::from(*memory))
                 {
-                    crate::apply::delete::unmark_source(self.tx, *memory, span.turn);
+                    removal::show_source(self.tx, *memory, span.turn);
                 }
                 removal::purge(self.tx, id);
             }
@@ -235,7 +236,7 @@ impl Records<'_, '_> {
     /// A memory that returns counts its versions anew, and restores must not take them for the erased ones.
     fn skip_erased_versions(&mut self, id: MemoryId) {
         let rows = self.tx.rows();
-        let is_clean = |version: &u32| !rows.is_erased(ErasedId::of_edited_version(id, *version));
+        let is_clean = |version: &u32| !rows.has_flag(RemovalFlag::VersionErased(id, *version));
         if self.tx.format >= FormatVersion::FIFTH
             && let Some(memory) = rows.memory(id)
             && let Some(version) = (memory.version..=u32::MAX).find(is_clean)
@@ -248,16 +249,16 @@ impl Records<'_, '_> {
     /// The peer erased an edit, which any version up to `last` may have.
     fn forget_history(&mut self, old: &Memory, last: u32) {
         for version in (1..old.version).take_while(|version| *version <= last) {
-            crate::apply::clear::mark(self.tx, ErasedId::of_edited_version(old.id, version));
+            self.tx.set_flag(RemovalFlag::VersionErased(old.id, version));
         }
         if last > 0 {
             removal::undo::before_erasure(self.tx);
         }
-        crate::apply::delete::remove_versions(self.tx, old);
+        removal::remove_versions(self.tx, old);
         let rows = self.tx.rows();
         let former = rows.former_evidence(old.id.into()).into_iter().map(|(_, one)| one.id);
         let erased: BTreeSet<_> = former.filter(|id| rows.was_erased(*id)).collect();
-        crate::apply::contribution::forget_former(self.tx, old.id.into(), &|one| erased.contains(&one.id));
+        removal::drop_former(self.tx, old.id.into(), &|one| erased.contains(&one.id));
         let mut memory = old.clone();
         memory.aliases.retain(|alias| alias.exact.is_some());
         if memory != *old {
@@ -288,7 +289,7 @@ impl Records<'_, '_> {
                 if let RecordKey::Link(source, relationship, target) = key
                     && let Some(link) = self.tx.rows().link_of(source, relationship, target)
                 {
-                    removal::link(self.tx, &link, true);
+                    removal::record_link(self.tx, &link, true);
                     self.tx.cut_link(&link);
                 }
             }

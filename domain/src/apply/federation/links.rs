@@ -3,7 +3,8 @@
 use super::capture::key_of;
 use super::compare::disagreement;
 use super::records::Records;
-use crate::apply::links::{is_full, leads_to};
+use crate::apply::conflicts::leads_to;
+use crate::apply::links::is_full;
 use crate::apply::removal;
 use crate::base::format::FormatVersion;
 use crate::base::id::{LinkId, MemoryId, derived_uuid};
@@ -38,7 +39,7 @@ impl Records<'_, '_> {
         let shown = rows.link_of(source, relationship, target);
         let Some(Value::Link(mut link)) = self.local_value(&record) else {
             return shown.iter().for_each(|shown| {
-                removal::link(self.tx, shown, false);
+                removal::record_link(self.tx, shown, false);
                 self.tx.cut_link(shown);
             });
         };

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::memories::same_text;
 use super::records::Records;
-use crate::apply::remember::prefix;
+use crate::apply::text::prefix;
 use crate::base::id::MemoryId;
 use crate::base::kind::Relationship;
 use crate::base::time::{Millis, Stamp};

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use super::records::{Projects, Records};
-use crate::apply::delete::{erase, remove_versions};
 use crate::apply::duplicates::united;
-use crate::apply::import::turns::{enter, enter_session};
+use crate::apply::removal;
+use crate::apply::turn_rows::{enter, enter_session};
 use crate::base::format::FormatVersion;
-use crate::base::id::{ErasedId, Item, MemoryId};
+use crate::base::id::{Item, MemoryId};
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::scope::namespace_of;
 use crate::base::time::Stamp;
 use crate::federation::{Attributes, Record, RecordKey, Revision, Value, site_of};
@@ -87,9 +88,9 @@ impl Records<'_, '_> {
         let rows = self.tx.rows();
         if [rows.follow(id), original]
             .into_iter()
-            .any(|other| other != id && rows.is_erased(ErasedId::on_request(other)))
+            .any(|other| other != id && rows.has_flag(RemovalFlag::erased(other)))
         {
-            crate::apply::clear::mark(self.tx, ErasedId::on_request(id));
+            self.tx.set_flag(RemovalFlag::erased(id));
         }
     }
 
@@ -109,7 +110,7 @@ impl Records<'_, '_> {
             return;
         }
         if let Some(memory) = self.tx.rows().memory(id) {
-            erase(self.tx, &memory);
+            removal::delete_memory(self.tx, &memory);
         } else {
             if self.tx.rows().redirect(id).is_some() {
                 self.set_redirect(id, None);
@@ -324,7 +325,7 @@ impl Records<'_, '_> {
         });
         if let (Some(memory), Some(into)) = (self.tx.rows().memory(id), target) {
             self.detach_links(&memory, self.tx.rows().follow(into));
-            remove_versions(self.tx, &memory);
+            removal::remove_versions(self.tx, &memory);
             self.tx.note_memory(ChangeKind::Merged, &memory, target);
             self.tx.remove_memory(&memory);
         }

@@ -1,7 +1,7 @@
 //! Keeps this site's view of each peer, including the deletions that the rules keep from it.
 
 use super::records::Records;
-use crate::base::id::ErasedId;
+use crate::base::removal_flag::RemovalFlag;
 use crate::federation::{FederationKey, PeerView, Pulled, Record, RecordKey, Rules, Sharing};
 use crate::query::federation::feed::{BACKLOG_MAX, Outbound};
 use crate::state::federation_rows::FederationRow;
@@ -91,7 +91,7 @@ impl Records<'_, '_> {
                     && !this.receivers(&tombstone).contains(peer)
                     && !key
                         .item()
-                        .is_some_and(|item| rows.is_erased(ErasedId::of_confirmation(peer, item)))
+                        .is_some_and(|item| rows.has_flag(RemovalFlag::ErasureConfirmed(peer, item)))
                 {
                     view.skip(key);
                 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::records::Records;
+use crate::base::removal_flag::RemovalFlag;
 use crate::federation::{FederationKey, Reach, Record, RecordKey, Value};
 use crate::governance::erasure::Step;
 use crate::graph::transcript::storage::TurnChange;
@@ -87,7 +88,7 @@ impl Records<'_, '_> {
                     .turn
                     .as_ref()
                     .map(|span| span.turn)
-                    .filter(|turn| rows.is_erased(*turn))?,
+                    .filter(|turn| rows.has_flag(RemovalFlag::gone(*turn)))?,
             ),
             Value::Memory(original)
                 if self.cause == Cause::Projection && record.key != RecordKey::Memory(original.id) =>

@@ -187,7 +187,7 @@ impl<'t, 'a> Records<'t, 'a> {
                 self.vectors.insert((id, newest.id.clone()), shipped.vector.clone());
                 // A conflict copy names its original until somebody edits it.
                 if matches!(&newest.value, Value::Memory(memory) if memory.id == id) {
-                    crate::apply::contribution::forget_deleted_copy(self.tx, id);
+                    removal::drop_copy_writer(self.tx, id);
                 }
             }
         }
@@ -198,9 +198,9 @@ impl<'t, 'a> Records<'t, 'a> {
         if let Some(mark) = record.erasure_mark().filter(|mark| {
             shipped.erased
                 && (self.is_format_4() || !matches!(record.key, RecordKey::Evidence(_)))
-                && !self.tx.rows().is_erased(*mark)
+                && !self.tx.rows().has_flag_key(*mark)
         }) {
-            crate::apply::clear::mark(self.tx, mark);
+            self.tx.set_flag_key(mark);
             record.key.item().into_iter().for_each(|id| removal::erase(self.tx, id));
             self.send_again(record.key);
         }
@@ -255,13 +255,13 @@ impl<'t, 'a> Records<'t, 'a> {
                 let home = self.tx.rows().follow(*memory);
                 for (number, evidence) in self.remove_evidence(home, |_, evidence| evidence.id == id) {
                     if is_deleted {
-                        removal::evidence(self.tx, home, number, &evidence);
+                        removal::record_evidence(self.tx, home, number, &evidence);
                     }
                     if self.tx.format >= FormatVersion::FIFTH
                         && site_of(self.tx.principal).is_some()
                         && self.tx.rows().was_erased(id)
                     {
-                        crate::apply::contribution::note_erased_source(self.tx, home, number, &evidence);
+                        removal::note_erased_source(self.tx, home, number, &evidence);
                         self.erased_evidence
                             .extend(self.sender.is_some().then_some((home, evidence)));
                     }

@@ -6,9 +6,10 @@ use super::Cause;
 use super::generations::Renewal;
 use super::records::Records;
 use crate::apply::contribution::attribute_peers_edit;
-use crate::apply::{delete, removal};
+use crate::apply::removal;
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, MemoryId};
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::time::Millis;
 use crate::federation::{Record, RecordKey, Revision, Sharing, Value};
 use crate::governance::erasure::record::{ErasureRecord, SelectorKind};
@@ -86,7 +87,7 @@ impl Records<'_, '_> {
             let rows = self.tx.rows();
             let turn = rows.live_or_trashed(|rows| rows.turn_row(passages.turn));
             if turn.is_none_or(|turn| turn.scope.project_key() == passages.project_key) {
-                delete::hide(self.tx, passages);
+                removal::hide_passages(self.tx, passages);
             }
         }
     }
@@ -100,15 +101,16 @@ impl Records<'_, '_> {
             };
             let project = memory.scope.project_key();
             if sharing.of_project(&project).receive {
-                delete::mark_sources(self.tx, &memory);
+                removal::hide_sources(self.tx, &memory);
                 crate::apply::sections::note_peers_deletion(self.tx, &memory);
-                crate::apply::clear::mark(self.tx, ErasedId::of_statement(&project, memory.statement.exact));
+                self.tx
+                    .set_flag(RemovalFlag::StatementDeleted(&project, memory.statement.exact));
             }
         }
         for hidden in all {
             let turn = self.tx.rows().live_or_trashed(|rows| rows.turn_row(hidden.turn));
             if turn.is_none_or(|turn| sharing.of_project(&turn.scope.project_key()).receive) {
-                crate::apply::forget::hide(self.tx, hidden);
+                removal::hide_spans(self.tx, hidden);
             }
         }
         self.send_hidden_spans();
@@ -174,7 +176,7 @@ impl Records<'_, '_> {
         let rows = self.tx.rows();
         let has_dropped_wording = |head: &Revision| {
             matches!(&head.value, Value::Memory(memory) if rows.awaits_wording(memory.id)
-                && rows.is_erased(ErasedId::of_dropped_wording(memory.id, &memory.content)))
+                && rows.has_flag(RemovalFlag::WordingDropped(memory.id, &memory.content)))
         };
         if record.heads.iter().any(has_dropped_wording) {
             return true;
@@ -193,7 +195,7 @@ impl Records<'_, '_> {
                 // A record does not say who edited or repeated a memory, or whom a note quotes.
                 None => {
                     // This site dropped its copy when the peer erased a part of its own.
-                    let is_cleaned = rows.is_erased(ErasedId::of_edited_version(memory.id, removal.version));
+                    let is_cleaned = rows.has_flag(RemovalFlag::VersionErased(memory.id, removal.version));
                     let has_other_sources = removal.version > 1
                         || memory.updated_at > memory.recorded_at
                         || memory.attributes().has(Provenance::Curated);

@@ -1,10 +1,11 @@
 //! Projects turns. Each site numbers the turns of a session in the order in which they reach it.
 
 use super::records::Records;
-use crate::apply::clear::{erase_turn, mark};
-use crate::apply::import::turns::append;
-use crate::apply::remember::prefix;
+use crate::apply::removal;
+use crate::apply::text::prefix;
+use crate::apply::turn_rows::append;
 use crate::base::id::{Item, TurnId};
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::scope::namespace_of;
 use crate::federation::{Record, RecordKey, Value};
 use crate::graph::memory::VectorDraft;
@@ -16,7 +17,7 @@ impl Records<'_, '_> {
     pub(super) fn receive_turn(&mut self, record: &mut Record, vector: &VectorDraft) {
         let RecordKey::Turn(id) = record.key else { return };
         if self.tx.rows().turn(id).is_none()
-            && !self.tx.rows().is_erased(id)
+            && !self.tx.rows().has_flag(RemovalFlag::gone(id))
             && let Some(Value::Turn(turn)) = self.local_value(record)
         {
             append(self.tx, &turn, None, vector);
@@ -35,16 +36,16 @@ impl Records<'_, '_> {
 
     pub(super) fn project_turn(&mut self, id: TurnId) {
         let key = RecordKey::Turn(id);
-        if !self.tx.rows().is_erased(id) && self.get(key).is_none_or(|record| !record.is_deleted()) {
+        if !self.tx.rows().has_flag(RemovalFlag::gone(id)) && self.get(key).is_none_or(|record| !record.is_deleted()) {
             return;
         }
         self.delete(key);
         self.enqueue_dependents(id.bytes());
         let Some(turn) = self.tx.rows().turn(id) else {
-            return mark(self.tx, id);
+            return self.tx.set_flag(RemovalFlag::gone(id));
         };
         let (project, session) = (turn.scope.project_key(), turn.scope.session_id);
-        erase_turn(self.tx, &project, &session, turn.turn_index, id);
+        removal::delete_turn_rows(self.tx, &project, &session, turn.turn_index, id);
         let highest = self.gaps.entry((project, session)).or_default();
         *highest = turn.turn_index.max(*highest);
     }

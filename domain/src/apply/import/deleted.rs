@@ -1,12 +1,11 @@
 //! The passages that a file gives as deleted. A file removes nothing that is already here, so they count only in a new turn, and
 //! unlike a deletion here they do not bar the same statement from the rest of the project.
 
-use crate::apply::clear::mark;
-use crate::apply::delete::unmark_source;
+use crate::apply::removal;
 use crate::apply::transaction::Transaction;
-use crate::apply::{forget, removal};
 use crate::base::format::FormatVersion;
-use crate::base::id::{ErasedId, MemoryId, TurnId};
+use crate::base::id::{MemoryId, TurnId};
+use crate::base::removal_flag::RemovalFlag;
 use crate::graph::deleted_source::DeletedSource;
 use crate::graph::hidden::{HiddenSpan, HiddenSpans};
 use crate::graph::removal::RemovalKey;
@@ -23,15 +22,15 @@ pub(super) fn hide(tx: &mut Transaction<'_>, turn: &Turn) {
     if passages.is_empty() || !tx.stores_facts() {
         return;
     }
-    let source = ErasedId::of_deleted_source(turn.id);
-    mark(tx, source);
+    let source = RemovalFlag::HasDeletedPassage(turn.id).key();
+    tx.set_flag_key(source);
     for passage in passages {
         let exact = match passage {
             DeletedSource::Statement(exact) => Some(exact),
             DeletedSource::WholeTurn | DeletedSource::Span(..) | DeletedSource::Stored => None,
         };
-        let deletion = ErasedId::of_imported_deletion(turn.id, exact);
-        mark(tx, deletion);
+        let deletion = RemovalFlag::ImportedDeletion(turn.id, exact).key();
+        tx.set_flag_key(deletion);
         removal::put(tx, RemovalKey::Dependent(source, deletion), RemovalRow::Index);
     }
     // Peers are told of hidden passages only by a tenant that has removed something.
@@ -53,7 +52,7 @@ fn hide_spans(tx: &mut Transaction<'_>, turn: &Turn, passages: &[DeletedSource])
             memory: None,
         });
     }
-    forget::hide(tx, &hidden);
+    removal::hide_spans(tx, &hidden);
 }
 
 /// Takes [`hide`] back for a memory that a later file has brought.
@@ -61,18 +60,18 @@ pub(super) fn unhide(tx: &mut Transaction<'_>, turn: TurnId, memory: MemoryId) {
     if tx.rows().hidden_spans(turn).is_some() {
         for (_, evidence) in tx.rows().evidence(memory, usize::MAX) {
             if let Some(source) = evidence.turn.filter(|source| source.turn == turn) {
-                forget::show_evidence(tx, &source);
+                removal::show_evidence(tx, &source);
             }
         }
     }
     if tx.stores_facts()
-        && tx.rows().is_erased(ErasedId::of_deleted_source(turn))
+        && tx.rows().has_flag(RemovalFlag::HasDeletedPassage(turn))
         && let Some(memory) = tx.rows().memory(memory)
     {
-        let deletion = ErasedId::of_imported_deletion(turn, Some(memory.statement.exact));
-        if tx.rows().is_erased(deletion) {
+        let deletion = RemovalFlag::ImportedDeletion(turn, Some(memory.statement.exact)).key();
+        if tx.rows().has_flag_key(deletion) {
             tx.delete(TenantKey::Erased(deletion));
-            unmark_source(tx, deletion, turn);
+            removal::show_source(tx, deletion, turn);
         }
     }
 }

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use super::{Import, turns};
 use crate::apply::transaction::Transaction;
+use crate::apply::turn_rows;
 use crate::base::id::{EvidenceId, Item, MemoryId};
+use crate::base::removal_flag::RemovalFlag;
 use crate::graph::attributes::facts::LineFacts;
 use crate::graph::change::ChangeKind;
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Usage, Version};
@@ -18,7 +20,7 @@ pub(super) fn take_in(tx: &mut Transaction<'_>, import: &mut Import, record: &Me
     if Erased::by(tx.rows()).memory(record) {
         if tx.rows().tombstone(tx.rows().follow(id)).is_none() {
             // Its later parts are known by it.
-            tx.put(TenantKey::Erased(id.into()), Row::Mark);
+            tx.set_flag(RemovalFlag::gone(id));
         }
         import.report.memories.unchanged += 1;
         import.conflict(RecordKind::Memory, id.bytes(), ConflictReason::Erased, "");
@@ -30,8 +32,8 @@ pub(super) fn take_in(tx: &mut Transaction<'_>, import: &mut Import, record: &Me
         return;
     }
     let Some(there) = tx.rows().memory(id) else {
-        if tx.rows().is_erased(id) {
-            tx.delete(TenantKey::Erased(id.into()));
+        if tx.rows().has_flag(RemovalFlag::gone(id)) {
+            tx.clear_flag(RemovalFlag::gone(id));
         }
         insert(tx, import, record);
         import.report.memories.created += 1;
@@ -46,7 +48,7 @@ pub(super) fn take_in(tx: &mut Transaction<'_>, import: &mut Import, record: &Me
 }
 
 fn insert(tx: &mut Transaction<'_>, import: &mut Import, record: &MemoryRecord) {
-    turns::enter(tx, &record.memory);
+    turn_rows::enter(tx, &record.memory);
     let namespace = tx.project_mut(&record.memory.scope.project_key()).namespace.clone();
     let memory = Memory {
         namespace,
@@ -61,7 +63,7 @@ fn insert(tx: &mut Transaction<'_>, import: &mut Import, record: &MemoryRecord) 
         if Erased::by(tx.rows()).evidence(evidence) {
             continue;
         }
-        turns::enter_evidence(tx, &record.memory, evidence);
+        turn_rows::enter_evidence(tx, &record.memory, evidence);
         put_evidence(tx, import, id, *number, evidence.clone());
     }
     for version in &record.versions {
@@ -226,7 +228,7 @@ fn unite_evidence(tx: &mut Transaction<'_>, import: &mut Import, memory: &mut Me
             continue;
         }
         memory.evidence_count = memory.evidence_count.saturating_add(1);
-        turns::enter_evidence(tx, memory, evidence);
+        turn_rows::enter_evidence(tx, memory, evidence);
         put_evidence(tx, import, memory.id, memory.evidence_count, evidence.clone());
         room -= 1;
         came = true;

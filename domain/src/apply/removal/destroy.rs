@@ -1,11 +1,14 @@
 //! Takes items out of the trash for good: when their time ends, in an erasure, or with an evicted peer.
 
-use super::{drop_entry, note_gone, put, put_trashed, undo};
-use crate::apply::clear::mark;
+use super::{
+    delete_memory, drop_copy_writer, drop_entry, note_former, note_gone, put, put_trashed, record_link, remove_title,
+    undo,
+};
 use crate::apply::transaction::Transaction;
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, MemoryId};
 use crate::base::kind::Confidence;
+use crate::base::removal_flag::RemovalFlag;
 use crate::federation::{RecordKey, site_of};
 use crate::graph::attributes::Provenance;
 use crate::graph::memory::{Evidence, Memory};
@@ -21,11 +24,11 @@ pub(in crate::apply) fn purge(tx: &mut Transaction<'_>, id: ErasedId) {
     let key = key.filter(|key| matches!(key, TenantKey::Evidence(..) | TenantKey::Turn(_)));
     match (&key, key.as_ref().and_then(|key| tx.rows().trashed(key))) {
         (Some(TenantKey::Evidence(memory, number)), Some(Row::Evidence(evidence))) => {
-            crate::apply::contribution::note_former(tx, *memory, *number, &evidence);
+            note_former(tx, *memory, *number, &evidence);
         }
         // Without the turn, no erasure could tell whose words the title quotes.
         (_, Some(Row::Turn(turn))) if tx.format >= FormatVersion::FIFTH => {
-            erase_title(tx, &turn.scope.project_key(), &turn.scope.session_id);
+            remove_trashed_title(tx, &turn.scope.project_key(), &turn.scope.session_id);
         }
         _ => {}
     }
@@ -44,8 +47,8 @@ pub(in crate::apply) fn erase(tx: &mut Transaction<'_>, id: impl Into<ErasedId>)
         return;
     }
     undo::before_erasure(tx);
-    mark(tx, ErasedId::on_request(id));
-    crate::apply::contribution::forget_deleted_copy(tx, MemoryId::from_bytes(id.bytes()));
+    tx.set_flag(RemovalFlag::erased(id));
+    drop_copy_writer(tx, MemoryId::from_bytes(id.bytes()));
     let key = tx.rows().trash_entry(id).map(|entry| entry.key);
     let row = key.as_ref().and_then(|key| tx.rows().trashed(key));
     purge(tx, id);
@@ -67,10 +70,10 @@ pub(in crate::apply) fn erase(tx: &mut Transaction<'_>, id: impl Into<ErasedId>)
         (_, Some(Row::Memory(memory))) => tx.erased_late.push(RecordKey::Memory(memory.id)),
         (_, Some(Row::Turn(turn))) => {
             tx.erased_late.push(RecordKey::Turn(turn.id));
-            erase_title(tx, &turn.scope.project_key(), &turn.scope.session_id);
+            remove_trashed_title(tx, &turn.scope.project_key(), &turn.scope.session_id);
             // The session may have returned without this turn.
             if tx.format >= FormatVersion::FIFTH {
-                crate::apply::erasure::remove_title(tx, &turn.scope.project_key(), &turn.scope.session_id);
+                remove_title(tx, &turn.scope.project_key(), &turn.scope.session_id);
             }
         }
         (Some(TenantKey::Evidence(of, _)), Some(Row::Evidence(evidence))) => {
@@ -109,12 +112,12 @@ pub(in crate::apply) fn drop_copy(tx: &mut Transaction<'_>, id: MemoryId, erased
 /// Removes this site's copy of a memory, live or in the trash, and keeps its backups from bringing it back. Peers keep theirs.
 pub(in crate::apply) fn drop_unclean(tx: &mut Transaction<'_>, memory: &Memory) {
     for version in memory.version.saturating_sub(Memory::VERSIONS_KEPT_MAX)..=memory.version {
-        mark(tx, ErasedId::of_edited_version(memory.id, version));
+        tx.set_flag(RemovalFlag::VersionErased(memory.id, version));
     }
     if tx.rows().memory(memory.id).is_none() {
         return purge_with_dependents(tx, memory.id.into());
     }
-    mark(tx, ErasedId::of_dropped_wording(memory.id, &memory.content));
+    tx.set_flag(RemovalFlag::WordingDropped(memory.id, &memory.content));
     // No peer can send back a link that is not shared, so it waits in the trash.
     let cause = tx.removing.cause.replace(RemovalCause::Cleared);
     for link in tx.rows().links_at(memory.id, usize::MAX) {
@@ -125,18 +128,18 @@ pub(in crate::apply) fn drop_unclean(tx: &mut Transaction<'_>, memory: &Memory) 
                 .is_none()
             && link.resolution.is_none()
         {
-            super::link(tx, &link, true);
+            record_link(tx, &link, true);
             tx.cut_link(&link);
         }
     }
     tx.removing.cause = Some(RemovalCause::Evicted);
     if let Some(live) = tx.rows().memory(memory.id) {
-        crate::apply::delete::erase(tx, &live);
+        delete_memory(tx, &live);
     }
     tx.removing.cause = cause;
 }
 
-pub(super) fn purge_with_dependents(tx: &mut Transaction<'_>, id: ErasedId) {
+pub(in crate::apply) fn purge_with_dependents(tx: &mut Transaction<'_>, id: ErasedId) {
     tx.rows()
         .trash_dependents(id)
         .into_iter()
@@ -160,7 +163,7 @@ pub(in crate::apply) fn evict(tx: &mut Transaction<'_>, id: ErasedId) {
 }
 
 /// Removes the title of a session in the trash.
-pub(in crate::apply) fn erase_title(tx: &mut Transaction<'_>, project: &str, name: &str) {
+pub(in crate::apply) fn remove_trashed_title(tx: &mut Transaction<'_>, project: &str, name: &str) {
     let key = TenantKey::Session(project.to_owned(), name.to_owned());
     if let Some(Row::Session(session)) = tx.rows().trashed(&key)
         && !session.title.is_empty()

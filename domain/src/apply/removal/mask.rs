@@ -9,7 +9,7 @@ use crate::state::outcome::Rejection;
 use crate::state::recovery::Difference;
 use crate::state::tables::{Row, TenantKey};
 
-pub(super) fn apply(tx: &mut Transaction<'_>, erasures: u64, items: &[Difference]) -> Result<(), Rejection> {
+pub(in crate::apply) fn apply(tx: &mut Transaction<'_>, erasures: u64, items: &[Difference]) -> Result<(), Rejection> {
     if erasures != tx.rows().retention().erasures {
         let why = "an erasure has changed the trash meanwhile; run this again".to_owned();
         return Err(Rejection::Invalid { field: "id", why });

@@ -1,11 +1,13 @@
 //! Puts items back under their own IDs, from the trash or from a backup.
 
-use crate::apply::import::turns;
-use crate::apply::links::leads_to;
+use super::{drop_former, show_evidence, show_passages, show_source};
+use crate::apply::conflicts::leads_to;
 use crate::apply::transaction::Transaction;
+use crate::apply::turn_rows;
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, EvidenceId, Item, MemoryId};
 use crate::base::kind::Relationship;
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::scope::name_key;
 use crate::graph::link::Link;
 use crate::graph::memory::{Evidence, Memory, Usage, Vector, VectorDraft};
@@ -39,7 +41,7 @@ impl Transaction<'_> {
                     self.delete(statement_mark(&deleted));
                 }
                 self.delete(TenantKey::Tombstone(id));
-                self.delete(TenantKey::Erased(ErasedId::of_deletion(id)));
+                self.clear_flag(RemovalFlag::Deleted(id));
                 id.into()
             }
         };
@@ -49,10 +51,7 @@ impl Transaction<'_> {
 }
 
 fn statement_mark(memory: &Memory) -> TenantKey {
-    TenantKey::Erased(ErasedId::of_statement(
-        &memory.scope.project_key(),
-        memory.statement.exact,
-    ))
+    TenantKey::Erased(RemovalFlag::StatementDeleted(&memory.scope.project_key(), memory.statement.exact).key())
 }
 
 pub(super) fn draft(vector: Option<Vector>) -> VectorDraft {
@@ -65,14 +64,14 @@ pub(super) fn session(tx: &mut Transaction<'_>, session: &Session) {
     lift(tx, session.removal_id());
     if tx.rows().session(&key, &session.session_id).is_none() {
         let namespace = crate::base::scope::namespace_of(&session.project);
-        turns::note_project(
+        turn_rows::note_project(
             tx,
             &session.project,
             &namespace,
             session.first_used_at,
             session.last_used_at,
         );
-        turns::insert_session(
+        turn_rows::insert_session(
             tx,
             &key,
             Session {
@@ -90,25 +89,22 @@ pub(super) fn turn(tx: &mut Transaction<'_>, turn: &Turn, message: Option<Messag
     } else {
         Some(turn.turn_index).filter(|index| tx.rows().turn_at(&project, name, *index).is_none())
     };
-    if tx.rows().is_erased(turn.id) {
+    if tx.rows().has_flag(RemovalFlag::gone(turn.id)) {
         tx.unbury(Item::Turn(turn.id));
         tx.revived.insert(Item::Turn(turn.id));
         if let Some(message) = message {
-            tx.delete(TenantKey::Erased(ErasedId::of_message(
+            tx.clear_flag(RemovalFlag::MessageGone(
                 &project,
                 name,
                 message.identity,
                 message.content,
-            )));
+            ));
             if tx.format >= FormatVersion::FIFTH {
-                tx.delete(TenantKey::Erased(ErasedId::of_conversation_message(
-                    name,
-                    message.identity,
-                )));
+                tx.clear_flag(RemovalFlag::ConversationMessageGone(name, message.identity));
             }
         }
     }
-    turns::insert(tx, turn, position, message, &draft(vector));
+    turn_rows::insert(tx, turn, position, message, &draft(vector));
 }
 
 /// Writes a memory that is not there. The caller adds its evidence, and then calls [`settle`].
@@ -121,7 +117,7 @@ pub(super) fn memory(tx: &mut Transaction<'_>, memory: &Memory, usage: Usage, ve
         tx.delete(statement_mark(memory));
         tx.revived.insert(Item::Memory(id));
     }
-    turns::enter(tx, memory);
+    turn_rows::enter(tx, memory);
     tx.insert_memory(
         Memory {
             link_count: 0,
@@ -150,11 +146,14 @@ pub(super) fn evidence(tx: &mut Transaction<'_>, of: MemoryId, number: u32, mut 
     let rows = tx.rows();
     let lineage: Vec<EvidenceId> = rows.evidence_lineage(evidence.id).collect();
     let is_barred = lineage.iter().any(|id| rows.was_erased(*id))
-        || evidence.turn.as_ref().is_some_and(|span| rows.is_erased(span.turn));
+        || evidence
+            .turn
+            .as_ref()
+            .is_some_and(|span| rows.has_flag(RemovalFlag::gone(span.turn)));
     let Some(mut memory) = rows.resolved(of).filter(|_| !is_barred) else {
         return;
     };
-    crate::apply::contribution::forget_former(tx, of.into(), &|one| lineage.contains(&one.id));
+    drop_former(tx, of.into(), &|one| lineage.contains(&one.id));
     for id in lineage {
         lift(tx, id.into());
         evidence.id = id;
@@ -163,16 +162,16 @@ pub(super) fn evidence(tx: &mut Transaction<'_>, of: MemoryId, number: u32, mut 
         && let Some(mut turn) = tx.rows().turn_row(span.turn)
     {
         span.turn_index = turn.turn_index;
-        crate::apply::delete::unmark_source(tx, of, turn.id);
-        crate::apply::delete::unhide(tx, &memory, turn.id);
-        crate::apply::forget::show_evidence(tx, span);
+        show_source(tx, of, turn.id);
+        show_passages(tx, &memory, turn.id);
+        show_evidence(tx, span);
         if !turn.memories.contains(&memory.id) && turn.memories.len() < Turn::MEMORIES_MAX {
             turn.memories.push(memory.id);
             tx.changed(Item::Turn(turn.id));
             tx.put(TenantKey::Turn(turn.id), Row::Turn(Box::new(turn)));
         }
     }
-    turns::enter_evidence(tx, &memory, &evidence);
+    turn_rows::enter_evidence(tx, &memory, &evidence);
     let key = TenantKey::Evidence(memory.id, number);
     let is_in_range = memory
         .evidence_count

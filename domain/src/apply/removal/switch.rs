@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::{change_state, put, reinstate, untrash};
+use super::{
+    change_state, delete_memory, expire_turn, hide_passages, hide_spans, put, record_link, reinstate, reopen_replaced,
+    take_evidence, untrash,
+};
 use crate::apply::transaction::Transaction;
-use crate::apply::{delete, erasure};
 use crate::base::format::FormatVersion;
 use crate::base::id::{EvidenceId, Item, LinkId, MemoryId, TurnId};
 use crate::base::scope::name_key;
@@ -72,7 +74,7 @@ fn is(list: u64, known: Option<(u64, Millis)>) -> bool {
     known.is_some_and(|(number, _)| number == list)
 }
 
-pub(super) fn begin(tx: &mut Transaction<'_>, list: u64) {
+pub(in crate::apply) fn begin(tx: &mut Transaction<'_>, list: u64) {
     let (state, now) = (tx.rows().removal_state(), tx.now);
     if !is(list, state.staging) && !is(list, state.undo) && state.switched != list {
         drop_list(tx, state.staging);
@@ -86,7 +88,11 @@ fn cancelled() -> Rejection {
     Rejection::Invalid { field: "id", why }
 }
 
-pub(super) fn stage(tx: &mut Transaction<'_>, list: u64, differences: &[Difference]) -> Result<(), Rejection> {
+pub(in crate::apply) fn stage(
+    tx: &mut Transaction<'_>,
+    list: u64,
+    differences: &[Difference],
+) -> Result<(), Rejection> {
     if !is(list, tx.rows().removal_state().staging) {
         return Err(cancelled());
     }
@@ -96,7 +102,7 @@ pub(super) fn stage(tx: &mut Transaction<'_>, list: u64, differences: &[Differen
     Ok(())
 }
 
-pub(super) fn start(tx: &mut Transaction<'_>, list: u64, keeps_later: bool) -> Result<(), Rejection> {
+pub(in crate::apply) fn start(tx: &mut Transaction<'_>, list: u64, keeps_later: bool) -> Result<(), Rejection> {
     let state = tx.rows().removal_state();
     if state.switched != list {
         let other = match state {
@@ -133,7 +139,7 @@ pub(super) fn start(tx: &mut Transaction<'_>, list: u64, keeps_later: bool) -> R
     Ok(())
 }
 
-pub(super) fn advance(tx: &mut Transaction<'_>) {
+pub(in crate::apply) fn advance(tx: &mut Transaction<'_>) {
     let RemovalState {
         switching: Some(mut switching),
         switched: list,
@@ -243,21 +249,21 @@ fn apply(tx: &mut Transaction<'_>, difference: Difference) {
                 tx.put(TenantKey::Version(id, version.version), Row::Version(version));
             }
         }
-        Difference::Hide(passages) => delete::hide(tx, &passages),
-        Difference::HideSpans(hidden) => crate::apply::forget::hide(tx, &hidden),
+        Difference::Hide(passages) => hide_passages(tx, &passages),
+        Difference::HideSpans(hidden) => hide_spans(tx, &hidden),
         Difference::Remove(RemovedKind::Link, id) => {
             if let Some(link) = tx.rows().link(LinkId::from_bytes(id.bytes())) {
-                super::link(tx, &link, false);
+                record_link(tx, &link, false);
                 tx.cut_link(&link);
             }
         }
         Difference::Remove(RemovedKind::Memory, id) => {
             if let Some(memory) = tx.rows().memory(MemoryId::from_bytes(id.bytes())) {
-                delete::reopen_replaced(tx, &memory);
-                delete::erase(tx, &memory);
+                reopen_replaced(tx, &memory);
+                delete_memory(tx, &memory);
             }
         }
-        Difference::Remove(_, id) => erasure::expire_turn(tx, TurnId::from_bytes(id.bytes())),
+        Difference::Remove(_, id) => expire_turn(tx, TurnId::from_bytes(id.bytes())),
     }
 }
 
@@ -275,7 +281,7 @@ fn put_memory(tx: &mut Transaction<'_>, record: MemoryRecord, vector: Option<Vec
         .collect();
     if tx.rows().redirect(id).is_some() {
         // The merge moved its evidence to the survivor.
-        erasure::take_evidence(tx, id, |one| ids.contains(&one.id));
+        take_evidence(tx, id, |one| ids.contains(&one.id));
     }
     // An edit since the backup stays as a version. Without one, the backup's copy counts, to which redaction was applied.
     // If that is the copy in the trash, as after an erasure, the backup may lack its versions.
@@ -298,7 +304,7 @@ fn put_memory(tx: &mut Transaction<'_>, record: MemoryRecord, vector: Option<Vec
             if new != old {
                 tx.change_memory(&old, new, ChangeReason::Import);
             }
-            erasure::take_evidence(tx, id, |one| !ids.contains(&one.id));
+            take_evidence(tx, id, |one| !ids.contains(&one.id));
             present.extend(tx.rows().evidence(id, usize::MAX).into_iter().map(|(_, one)| one.id));
         }
     }

@@ -1,9 +1,10 @@
 //! Brings an item back from the trash, with the evidence and links that went with it.
 
-use super::reinstate;
+use super::{reinstate, retire_again};
 use crate::apply::transaction::Transaction;
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, Item, MemoryId};
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::scope::Scope;
 use crate::federation::RecordKey;
 use crate::graph::link::{Link, Resolution};
@@ -29,7 +30,7 @@ pub(in crate::apply) fn item(tx: &mut Transaction<'_>, id: ErasedId) {
             if let Some((turn, message, vector)) = tx.rows().in_trash(read) {
                 session_of(tx, &turn.scope);
                 reinstate::turn(tx, &turn, message, vector);
-                crate::apply::notes::retire_again(tx, turn.id);
+                retire_again(tx, turn.id);
                 dependents(tx, id, entry.batch);
             }
         }
@@ -74,7 +75,10 @@ fn supported_again(tx: &mut Transaction<'_>, memory: MemoryId, evidence: &Eviden
     if tx.format < FormatVersion::FIFTH
         || tx.removing.cause.is_none()
         || !went_later
-        || evidence.turn.as_ref().is_some_and(|span| rows.is_erased(span.turn))
+        || evidence
+            .turn
+            .as_ref()
+            .is_some_and(|span| rows.has_flag(RemovalFlag::gone(span.turn)))
     {
         return Vec::new();
     }

@@ -7,6 +7,7 @@ use crate::apply::federation::Cause;
 use crate::apply::{erasure, removal};
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, Principal, TenantId};
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::scope::Scope;
 use crate::base::time::Stamp;
 use crate::governance::erasure::Target;
@@ -114,7 +115,7 @@ pub fn erase_page(
         if let (None, Search::Names(names)) = (&next, search) {
             for name in names {
                 if let Name::Project(key) = name {
-                    crate::apply::clear::mark(tx, ErasedId::of_project(key));
+                    tx.set_flag(RemovalFlag::ProjectErased(key));
                 }
             }
         }

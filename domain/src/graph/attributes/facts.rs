@@ -11,7 +11,7 @@ use crate::base::id::{MemoryId, Principal};
 use crate::base::statement::Fingerprint;
 use crate::base::time::Millis;
 use crate::graph::memory::Memory;
-use crate::graph::section::Place;
+use crate::graph::section::SectionLocation;
 
 const PREFIX: &str = "\0line_";
 /// A digest of the label and content to which the next four belong.
@@ -358,7 +358,7 @@ pub fn is_bookkeeping(stored: &str) -> bool {
         }
         Some((CONTINUED_IN | COPY_OF | ALSO_FOR, value)) => value.parse::<MemoryId>().is_ok(),
         Some((OWNER, value)) => value == NOBODY || is_digest(value),
-        Some((super::SECTION, value)) => Place::parse(value).is_some(),
+        Some((super::SECTION, value)) => SectionLocation::parse(value).is_some(),
         Some((STANDING, value)) => Standing::parse(value).is_some(),
         Some((WRITER | COPIED_WRITER, _) | (SHORTENED, "true")) => true,
         _ => false,

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::contribution::NOBODY;
-use crate::base::id::{ErasedId, Principal};
+use crate::base::id::Principal;
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::time::Millis;
 use crate::graph::memory::{ChangeReason, Memory, Version};
 use crate::state::tables::typed::TenantRows;
@@ -91,7 +92,7 @@ pub fn without(rows: TenantRows<'_>, memory: &Memory, authors: &[Principal]) -> 
         }
         if !is_theirs || version.reason != ChangeReason::Update {
             clean.follow(before, after);
-        } else if !rows.is_erased(ErasedId::of_kept_metadata(memory.id, version.version)) {
+        } else if !rows.has_flag(RemovalFlag::MetadataKept(memory.id, version.version)) {
             memory.metadata.clear();
         }
         if is_theirs && version.reason != ChangeReason::Merge {

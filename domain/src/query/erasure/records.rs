@@ -2,6 +2,7 @@
 
 use crate::base::id::Principal;
 use crate::base::owner::is_end_user;
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::scope::Scope;
 use crate::base::time::Millis;
 use crate::federation::site_of;
@@ -208,7 +209,7 @@ pub fn was_named(rows: TenantRows<'_>, record: &Record) -> bool {
         }
         Record::Turn(turn, _) => {
             rows.turn_row(turn.id).is_none()
-                && !rows.is_erased(turn.id)
+                && !rows.has_flag(RemovalFlag::gone(turn.id))
                 && is_related(&turn.scope, &turn.author, turn.recorded_at)
                 && names.cover(&turn.scope, &turn.author, turn.recorded_at)
         }
@@ -245,7 +246,9 @@ pub fn is_unsearched(rows: TenantRows<'_>, record: &Record) -> bool {
     let is_older = |scope: &Scope, at: Millis| at <= rows.retention().unmarked_until() && had_eviction(rows, scope);
     match record {
         Record::Turn(turn, _) => {
-            is_older(&turn.scope, turn.recorded_at) && rows.turn_row(turn.id).is_none() && !rows.is_erased(turn.id)
+            is_older(&turn.scope, turn.recorded_at)
+                && rows.turn_row(turn.id).is_none()
+                && !rows.has_flag(RemovalFlag::gone(turn.id))
         }
         Record::Link(link) => {
             let is_new = |text: &str| {

@@ -3,11 +3,12 @@
 use super::contribution::{NOBODY, Remainder};
 use super::search::Search;
 use crate::base::format::FormatVersion;
-use crate::base::id::{ErasedId, Principal};
+use crate::base::id::Principal;
+use crate::base::removal_flag::RemovalFlag;
 use crate::governance::erasure::{Contribution, Target};
 use crate::graph::attributes::{extension, facts, tags};
 use crate::graph::memory::Memory;
-use crate::graph::section::{Place, is_keeper, mark_of_erased_text, sentences};
+use crate::graph::section::{SectionLocation, is_keeper, mark_of_erased_text, sentences};
 use crate::query::ownership::Sources;
 use crate::state::tables::typed::TenantRows;
 
@@ -21,7 +22,7 @@ pub(super) fn belongs_to_project(rows: TenantRows<'_>, sources: &Sources) -> boo
 /// Whether it also has its file's words, of which none is an importer's.
 pub(super) fn is_projects_text(rows: TenantRows<'_>, sources: &Sources) -> bool {
     let memory = &sources.memory;
-    belongs_to_project(rows, sources) && Place::of(memory).is_some_and(|place| !place.is_edited(memory))
+    belongs_to_project(rows, sources) && SectionLocation::of(memory).is_some_and(|place| !place.is_edited(memory))
 }
 
 /// Whether the source has had its first wording. One that was taken over may have begun with somebody's own words.
@@ -85,17 +86,17 @@ impl Search<'_> {
         // A text that spans sentences is in none of them, so all of the section stays out.
         let mut own_sentences = sentences::ranges(&memory.content).into_iter();
         if own_sentences.any(|range| memory.content.get(range).is_some_and(|text| self.matches(text))) {
-            marks.push(ErasedId::of_searched_section(memory.id));
+            marks.push(RemovalFlag::SectionSearched(memory.id).key());
         }
         // Its body may be imported again if the text was only in an earlier version, or in what is marked around it.
         let (label, body) = memory.content.split_once('\n').unwrap_or(("", &memory.content));
         let is_in_label = label.split(" › ").any(|part| self.matches(part));
         if !self.matches(&memory.content) || (is_in_label && !self.matches(body)) {
-            marks.push(ErasedId::of_erased_history(memory.id));
+            marks.push(RemovalFlag::OnlyHistoryErased(memory.id).key());
         }
         marks.sort();
         marks.dedup();
-        marks.retain(|mark| !rows.is_erased(*mark));
+        marks.retain(|mark| !rows.has_flag_key(*mark));
         (!marks.is_empty()).then_some(Target::Marks(marks))
     }
 

@@ -7,7 +7,8 @@ use std::rc::Rc;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::base::format::FormatVersion;
-use crate::base::id::{ErasedId, Item, MemoryId};
+use crate::base::id::{Item, MemoryId};
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::time::Millis;
 use crate::federation::{
     BATCH_RECORDS_MAX, Capabilities, Checkpoint, FederationKey, PeerView, Pulled, Readership, Record, RecordKey,
@@ -48,7 +49,7 @@ impl Summary {
         rows.record(self.key).is_some_and(|record| {
             if record.generation != self.generation && rows.format() >= FormatVersion::FOURTH {
                 return record.generation > self.generation
-                    || record.erasure_mark().is_some_and(|mark| rows.is_erased(mark));
+                    || record.erasure_mark().is_some_and(|mark| rows.has_flag_key(mark));
             }
             record.is_deleted() || (!self.heads.is_empty() && self.heads.iter().all(|id| record.knows(id)))
         })
@@ -409,12 +410,12 @@ impl<'a> Outbound<'a> {
         let vector = item.and_then(|item| self.rows.vector(item));
         let mark = record.erasure_mark().or_else(|| match record.key {
             RecordKey::Memory(id) if record.generation > 0 => {
-                Some(ErasedId::of_edited_generation(id, record.generation))
+                Some(RemovalFlag::GenerationErased(id, record.generation).key())
             }
             _ => None,
         });
         Shipped {
-            erased: mark.is_some_and(|mark| self.rows.is_erased(mark)),
+            erased: mark.is_some_and(|mark| self.rows.has_flag_key(mark)),
             record,
             vector: vector.map_or(VectorDraft::Pending, VectorDraft::Ready),
         }

@@ -3,12 +3,12 @@
 
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, MemoryId, Principal};
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::scope::{Scope, name_key};
 use crate::base::time::Millis;
 use crate::federation::RecordKey;
 use crate::governance::erasure::record::{Name, SelectorKind};
-use crate::graph::attributes::facts;
-use crate::graph::attributes::{Provenance, extension};
+use crate::graph::attributes::{Provenance, extension, facts};
 use crate::graph::link::Link;
 use crate::graph::memory::{Evidence, Vector};
 use crate::graph::record::{MemoryRecord, Record};
@@ -214,7 +214,7 @@ impl Screen<'_> {
         let is_recorded = || {
             ErasedNames::of(self.rows, Millis(0)).is_some_and(|names| names.has(&Name::Project(key.clone()), Millis(0)))
         };
-        self.rows.is_erased(ErasedId::of_project(&key)) && (self.searched_at.is_some() || !is_recorded())
+        self.rows.has_flag(RemovalFlag::ProjectErased(&key)) && (self.searched_at.is_some() || !is_recorded())
     }
 
     fn admits(&mut self, difference: &mut Difference) -> bool {
@@ -229,7 +229,7 @@ impl Screen<'_> {
                 )
             }
             Difference::Put(Record::Turn(turn, _), _) => {
-                let is_gone = self.rows.is_erased(id) && self.rows.trash_entry(id).is_none();
+                let is_gone = self.rows.has_flag(RemovalFlag::gone(id)) && self.rows.trash_entry(id).is_none();
                 let is_erased = self.rows.was_erased(id) || (is_gone && self.is_in_erased_project(&turn.scope.project));
                 (RemovedKind::Turn, is_erased, !is_gone || self.was_searched(id, 0))
             }
@@ -267,7 +267,7 @@ impl Screen<'_> {
     }
 
     fn lost_history(&self, id: MemoryId, version: u32) -> bool {
-        self.rows.is_erased(ErasedId::of_edited_version(id, version))
+        self.rows.has_flag(RemovalFlag::VersionErased(id, version))
     }
 
     /// A session without a title gets one from the first turn that returns.
@@ -278,7 +278,7 @@ impl Screen<'_> {
         match present {
             Some(present) if present.title != session.title => session.title.clear(),
             Some(_) => {}
-            None if self.rows.is_erased(session.removal_id()) => {
+            None if self.rows.has_flag_key(session.removal_id()) => {
                 session.title.clear();
                 return self.was_searched(session.removal_id(), 0) && !self.is_in_erased_project(&session.project);
             }
@@ -361,7 +361,7 @@ impl Screen<'_> {
 
     fn link(&mut self, link: &mut Link) -> bool {
         // Only an erasure ever marked a link.
-        if self.rows.is_erased(link.id)
+        if self.rows.has_flag(RemovalFlag::gone(link.id))
             || self.rows.was_erased(link.id)
             || self.was_evicted(link.id)
             || self.is_erased(link.source)

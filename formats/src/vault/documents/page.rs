@@ -144,26 +144,26 @@ impl Outline {
 #[derive(Clone, Debug)]
 pub struct Page {
     /// As it was given, for its digest.
-    pub(super) file: String,
+    pub file: String,
     /// The whole file, which a takeover divides as format 7 did.
-    pub(super) raw: String,
+    pub raw: String,
     /// As it is shown.
-    pub(super) path: String,
+    pub path: String,
     pub(super) title: String,
-    pub(super) status: String,
-    pub(super) tags: Vec<String>,
-    pub(super) kind: Kind,
-    pub(super) scope: Scope,
-    pub(super) source_prompt: String,
+    pub status: String,
+    pub tags: Vec<String>,
+    pub kind: Kind,
+    pub scope: Scope,
+    pub source_prompt: String,
     /// Its last change, if the file or Git gives one, and whether the file does.
-    pub(super) date: Option<Millis>,
-    pub(super) states_date: bool,
-    pub(super) valid_from: Option<Millis>,
-    pub(super) valid_to: Option<Millis>,
+    pub date: Option<Millis>,
+    pub states_date: bool,
+    pub valid_from: Option<Millis>,
+    pub valid_to: Option<Millis>,
     pub(super) parts: Vec<Part>,
     /// The digests of its units before redaction, which are never stored.
-    pub(super) unmasked: Vec<u64>,
-    pub(super) warnings: Vec<String>,
+    pub unmasked: Vec<u64>,
+    pub warnings: Vec<String>,
 }
 
 impl Page {

@@ -3,7 +3,7 @@
 use std::ops::{Range, RangeInclusive};
 
 use waggle_domain::base::statement::Fingerprint;
-use waggle_domain::graph::section::{Place, sentences};
+use waggle_domain::graph::section::{SectionLocation, sentences};
 
 use super::page::{Block, Page};
 use crate::vault::body::one_line;
@@ -19,18 +19,19 @@ const FRAME_BYTES_COUNTED: usize = TEXT_BYTES_MAX / 2;
 /// A longer frame is not repeated.
 const FRAME_BYTES_MAX: usize = 2 * TEXT_BYTES_MAX;
 
-/// A unit's digest without what it says about its block.
-pub(super) const fn essence(digest: u64) -> u64 {
+/// Two bits of a unit's digest say whether the unit starts or ends a block. This is the digest without them, which depends only on the
+/// text.
+pub const fn text_digest(digest: u64) -> u64 {
     digest & !(STARTS_BLOCK | ENDS_BLOCK)
 }
 
 /// Prose is the same however it is wrapped and numbered.
-pub(super) fn digest_of_sentence(text: &str) -> u64 {
+pub fn digest_of_sentence(text: &str) -> u64 {
     let words = Vec::from_iter(sentences::without_marker(text).split_whitespace());
     digest_of_line(&words.join(" "))
 }
 
-pub(super) fn digest_of_line(text: &str) -> u64 {
+pub fn digest_of_line(text: &str) -> u64 {
     let lower = text.to_lowercase();
     let mut words = Vec::from_iter(lower.split(|c: char| !c.is_alphanumeric()));
     words.retain(|word| !word.is_empty());
@@ -39,37 +40,37 @@ pub(super) fn digest_of_line(text: &str) -> u64 {
     }
     let of_words = Fingerprint::of("words", &words.join(" ")).0 & !SPELLING;
     let of_spelling = Fingerprint::of("unit", text).0 & SPELLING;
-    essence((of_words | of_spelling) & Place::UNIT_MASK)
+    text_digest((of_words | of_spelling) & SectionLocation::UNIT_MASK)
 }
 
 /// The digests of the units that have the same words.
-pub(super) const fn spellings(digest: u64) -> RangeInclusive<u64> {
+pub const fn spellings(digest: u64) -> RangeInclusive<u64> {
     (digest & !SPELLING)..=(digest | SPELLING)
 }
 
 /// The digest of the innermost heading in a label.
-pub(super) fn heading_of(label: &str) -> u64 {
+pub fn heading_of(label: &str) -> u64 {
     let title = label.rsplit_once(" › ").map_or("", |(_, title)| title);
     Fingerprint::of("heading", title).0
 }
 
-pub(super) struct Unit {
-    pub(super) part: usize,
-    pub(super) digest: u64,
+pub struct Unit {
+    pub part: usize,
+    pub digest: u64,
     block: usize,
     range: Range<usize>,
 }
 
-pub(super) struct Units {
-    pub(super) all: Vec<Unit>,
+pub struct Units {
+    pub all: Vec<Unit>,
     /// Of each part: its file and its headings, and the digest of the last.
-    pub(super) labels: Vec<String>,
-    pub(super) headings: Vec<u64>,
+    pub labels: Vec<String>,
+    pub headings: Vec<u64>,
     blocks: Vec<Block>,
 }
 
 impl Units {
-    pub(super) fn of(page: &Page) -> Self {
+    pub fn of(page: &Page) -> Self {
         let mut units = Self {
             all: Vec::new(),
             labels: Vec::new(),
@@ -128,31 +129,31 @@ impl Units {
         self.blocks.push(block);
     }
 
-    pub(super) fn text(&self, number: usize) -> &str {
+    pub fn text(&self, number: usize) -> &str {
         let unit = &self.all[number];
         self.blocks[unit.block].text.get(unit.range.clone()).unwrap_or_default()
     }
 
     /// The lines that a section with this unit has before its block.
-    pub(super) fn header(&self, number: usize) -> impl Iterator<Item = &str> {
+    pub fn header(&self, number: usize) -> impl Iterator<Item = &str> {
         let frame = self.blocks[self.all[number].block].frame.iter();
         frame.flat_map(|frame| frame.before.lines())
     }
 
-    pub(super) fn label(&self, number: usize) -> &str {
+    pub fn label(&self, number: usize) -> &str {
         &self.labels[self.all[number].part]
     }
 
-    pub(super) fn heading(&self, number: usize) -> u64 {
+    pub fn heading(&self, number: usize) -> u64 {
         self.headings[self.all[number].part]
     }
 
-    pub(super) fn digests(&self, run: &[usize]) -> Vec<u64> {
+    pub fn digests(&self, run: &[usize]) -> Vec<u64> {
         run.iter().map(|number| self.all[*number].digest).collect()
     }
 
     /// A section's content. It starts with the label, so that equal words in two places stay two memories.
-    pub(super) fn content(&self, run: &[usize]) -> String {
+    pub fn content(&self, run: &[usize]) -> String {
         let label = run.first().map_or("", |first| self.label(*first));
         format!("{label}\n{}", self.render(run))
     }
@@ -179,10 +180,10 @@ impl Units {
     }
 
     /// How many units from the start of a run fit into one section. At least one does.
-    pub(super) fn fitting(&self, run: &[usize]) -> usize {
+    pub fn fitting(&self, run: &[usize]) -> usize {
         let mut bytes = 0;
         let mut last: Option<&Unit> = None;
-        for (count, number) in run.iter().take(Place::UNITS_MAX).enumerate() {
+        for (count, number) in run.iter().take(SectionLocation::UNITS_MAX).enumerate() {
             let unit = &self.all[*number];
             bytes += match last {
                 Some(last) if last.block == unit.block => unit.range.end - last.range.end,
@@ -194,11 +195,11 @@ impl Units {
             }
             last = Some(unit);
         }
-        run.len().min(Place::UNITS_MAX)
+        run.len().min(SectionLocation::UNITS_MAX)
     }
 
     /// Divides the units under one heading into sections. A block that fits into one is not divided.
-    pub(super) fn pack<'r>(&self, mut run: &'r [usize]) -> Vec<&'r [usize]> {
+    pub fn pack<'r>(&self, mut run: &'r [usize]) -> Vec<&'r [usize]> {
         let mut sections = Vec::new();
         while !run.is_empty() {
             let (section, rest) = run.split_at(self.best_end(run));
@@ -217,7 +218,7 @@ impl Units {
         let start = fitting - run[..fitting].iter().rev().take_while(is_of_next).count();
         let length = run[start..]
             .iter()
-            .take(Place::UNITS_MAX + 1)
+            .take(SectionLocation::UNITS_MAX + 1)
             .take_while(is_of_next)
             .count();
         if start > 0 && (start == fitting || self.fitting(&run[start..]) >= length) {

@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_domain::base::format::FormatVersion;
-use waggle_domain::base::id::{ErasedId, MemoryId, TurnId};
+use waggle_domain::base::id::{MemoryId, TurnId};
 use waggle_domain::base::kind::Kind;
+use waggle_domain::base::removal_flag::RemovalFlag;
 use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
 use waggle_domain::federation::{Action, Batch, RecordKey, Value};
@@ -43,7 +44,7 @@ pub(super) fn attach(rows: TenantRows<'_>, peer_format: FormatVersion, batch: &m
         .filter_map(|bytes| decode_shipped(bytes, &mut { usize::MAX }).ok())
     {
         match (shipped.record.key, shipped.record.is_deleted()) {
-            (RecordKey::Memory(id), true) if rows.is_erased(ErasedId::of_deletion(id)) => {
+            (RecordKey::Memory(id), true) if rows.has_flag(RemovalFlag::Deleted(id)) => {
                 batch.deleted.extend(id.bytes())
             }
             (RecordKey::Turn(id), false) => {

@@ -72,7 +72,7 @@ impl WriteAccess {
             return Err(refusal(view, project, Denial::Rules));
         }
         let has_own_readers = is_end_user(&key) || person_of(&key).is_some();
-        let is_service = call.viewer.person.is_none();
+        let is_service = call.rights.viewer.person.is_none();
         let Some(standings) = self.standings() else {
             return Ok(());
         };

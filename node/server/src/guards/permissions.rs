@@ -34,7 +34,7 @@ pub(crate) async fn authorize(call: &Call, command: &Command) -> Result<Option<O
         Permission::Project(project) => return access.require(project).map(|()| None),
         Permission::Items(items) => items,
         Permission::Unrestricted => {
-            return match (command, &call.viewer.end_user) {
+            return match (command, &call.rights.viewer.end_user) {
                 (
                     Command::Clear(Clear {
                         target: ClearTarget::Project(name),

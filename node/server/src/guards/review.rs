@@ -16,7 +16,7 @@ use waggle_domain::state::outcome::Rejection;
 use waggle_domain::state::tables::typed::TenantRows;
 
 use super::approvals::holds;
-use crate::call::Call;
+use crate::call::{Call, ReadAccess};
 use crate::error::CallError;
 
 pub(crate) async fn decide(call: &Call, command: Command) -> Result<Command, CallError> {
@@ -31,10 +31,12 @@ pub(crate) async fn decide(call: &Call, command: Command) -> Result<Command, Cal
         return Ok(Command::Reviewed(Review::Waived, Box::new(command)));
     }
     let is_concerned = match command {
-        Command::ImportRecords(_) => call.viewer.is_privileged,
+        Command::ImportRecords(_) => call.rights.viewer.is_privileged,
         Command::StoreMessages(_) | Command::RememberMessages(_) => true,
-        Command::DeleteMemory { .. } | Command::UndoCuration(_) | Command::ChangeTurns(_) => !call.viewer.is_privileged,
-        Command::Forget(ref forget) => forget.deletes() && !call.viewer.is_privileged,
+        Command::DeleteMemory { .. } | Command::UndoCuration(_) | Command::ChangeTurns(_) => {
+            !call.rights.viewer.is_privileged
+        }
+        Command::Forget(ref forget) => forget.deletes() && !call.rights.viewer.is_privileged,
         _ => false,
     };
     if !is_concerned || !has_approvals(call).await? {
@@ -42,7 +44,7 @@ pub(crate) async fn decide(call: &Call, command: Command) -> Result<Command, Cal
     }
     call.linearize().await?;
     let caller = call.clone();
-    call.unfiltered()
+    call.with_access(ReadAccess::WholeTenant)
         .read(move |engine, rows| {
             let is_foreign = |id: &MemoryId| is_foreign_memory(&caller, rows, *id);
             let review = match &command {
@@ -75,7 +77,7 @@ pub(crate) async fn decide(call: &Call, command: Command) -> Result<Command, Cal
 async fn has_approvals(call: &Call) -> Result<bool, CallError> {
     Ok(call.engine.placement.load().may_use(FormatVersion::FOURTH)
         && call
-            .unfiltered()
+            .with_access(ReadAccess::WholeTenant)
             .read_few(|_, rows| Ok(rows.policies().has_section(SECTION)))
             .await?)
 }
@@ -113,7 +115,7 @@ fn waiting(call: &Call, rows: TenantRows<'_>, store: &StoreMessages, now: Millis
 
 /// A clear takes several commands, so it cannot wait. It is refused if it would delete what needs an approval.
 pub(crate) async fn check_clear(call: &Call, target: ClearTarget) -> Result<(), CallError> {
-    if call.viewer.is_privileged || !has_approvals(call).await? {
+    if call.rights.viewer.is_privileged || !has_approvals(call).await? {
         return Ok(());
     }
     call.linearize().await?;

@@ -18,7 +18,7 @@ use waggle_proto::wire;
 
 use super::access::WriteAccess;
 use super::permissions::projects_of;
-use crate::call::Call;
+use crate::call::{Call, ReadAccess};
 use crate::error::CallError;
 
 pub(crate) fn read(viewer: wire::Viewer) -> Viewer {
@@ -31,7 +31,7 @@ pub(crate) fn read(viewer: wire::Viewer) -> Viewer {
 }
 
 pub(crate) async fn authorize(call: &Call, command: &Command) -> Result<(), CallError> {
-    if call.viewer.is_privileged {
+    if call.rights.viewer.is_privileged {
         return Ok(());
     }
     let guards = command.guards();
@@ -110,7 +110,7 @@ fn keys_of(rows: TenantRows<'_>, items: &[Stored]) -> (BTreeSet<String>, bool) {
 
 /// `joins` says that the command links or merges the items.
 async fn authorize_items(call: &Call, items: Vec<Stored>, joins: bool) -> Result<(), CallError> {
-    let all = call.unfiltered();
+    let all = call.with_access(ReadAccess::WholeTenant);
     let find = |items: Vec<Stored>| all.read_few(move |_, rows| Ok(keys_of(rows, &items)));
     let (mut keys, is_complete) = find(items.clone()).await?;
     // An item never changes its project, so only a miss needs the latest state.
@@ -173,7 +173,7 @@ async fn authorize_import(call: &Call, records: &[Record]) -> Result<(), CallErr
         access.require_intended(call, key).await?;
     }
     if access.has_members() || call.read_few(|_, rows| Ok(rows.permissions().is_some())).await? {
-        let all = call.unfiltered();
+        let all = call.with_access(ReadAccess::WholeTenant);
         for key in all.read(move |_, rows| Ok(keys_of(rows, &items).0)).await? {
             access.require(&key)?;
         }

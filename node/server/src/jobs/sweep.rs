@@ -18,7 +18,7 @@ use waggle_domain::state::tables::typed::{self, TenantRows};
 use waggle_proto::wire::{CallContext, SweepReport};
 
 use super::{Job, Round, Scope};
-use crate::call::Call;
+use crate::call::{Call, ReadAccess};
 use crate::engine::agenda::{Due, Topic, due_tenants};
 use crate::engine::{Engine, tenants_with};
 use crate::error::CallError;
@@ -162,7 +162,7 @@ async fn run(
     now: Option<Millis>,
     until: Option<Instant>,
 ) -> Result<SweepReport, CallError> {
-    let call = call.privileged();
+    let call = call.with_access(ReadAccess::Upkeep);
     let (policies, unindexed) = call
         .read(|_, rows| Ok((rows.policies(), rows.unindexed_turns())))
         .await?;

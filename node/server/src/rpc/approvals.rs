@@ -14,7 +14,7 @@ use waggle_proto::wire::approval_service_server::ApprovalService;
 use waggle_proto::wire::approvals_reply::Preview;
 use waggle_proto::wire::{ApprovalsReply, ApprovalsRequest, CallContext, DecideApprovalRequest};
 
-use crate::call::Call;
+use crate::call::{Call, ReadAccess};
 use crate::engine::Engine;
 use crate::error::CallError;
 use crate::guards::redaction::{self, Redactable, Target};
@@ -74,7 +74,7 @@ async fn decide(engine: &Arc<Engine>, mut request: DecideApprovalRequest) -> Res
         }
         call.propose(command).await?;
         // An approver need not be among those who write to a read-only project.
-        let approver = call.clone().regardless_of_members();
+        let approver = call.with_access(ReadAccess::ApprovedWrite);
         if let Some(held) = &held {
             Box::pin(super::prompt_links::after_approval(&approver, held)).await;
         }

@@ -19,7 +19,7 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::clear_request::What;
 use waggle_proto::wire::{ClearReply, ClearRequest};
 
-use crate::call::Call;
+use crate::call::{Call, ReadAccess};
 use crate::engine::Engine;
 use crate::error::CallError;
 
@@ -31,7 +31,7 @@ const STEPS_MAX: u32 = 1_000_000;
 const PAGE: usize = 500;
 
 pub(super) async fn handle(engine: &Arc<Engine>, request: ClearRequest) -> Result<ClearReply, CallError> {
-    let call = Call::new(engine, request.context.clone())?.for_transcript_write();
+    let call = Call::new(engine, request.context.clone())?.with_access(ReadAccess::WritableTranscripts);
     let target = target_of(&request)?;
     if request.dry_run || !request.confirm {
         call.linearize().await?;
@@ -41,7 +41,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ClearRequest) -> Resul
         // A confined key sees no record of federation, and learns nothing of a scope that it cannot read.
         if counts != Cleared::default() {
             sites.extend(
-                call.unfiltered()
+                call.with_access(ReadAccess::WholeTenant)
                     .read(move |_, rows| Ok(sites_losing(rows, &target)))
                     .await?,
             );
@@ -104,7 +104,7 @@ async fn visible_parts(call: &Call, target: ClearTarget) -> Result<Vec<ClearTarg
     };
     call.linearize().await?;
     let caller = call.clone();
-    call.unfiltered()
+    call.with_access(ReadAccess::WholeTenant)
         .read(move |_, rows| {
             // A caller with rules is refused whole, and is not given a part.
             let view = caller.view(rows).filter(|view| !view.has_rules());

@@ -12,7 +12,7 @@ use waggle_domain::state::sections::ChangeSections;
 use waggle_formats::vault::documents::{SOURCE_NAME_BYTES_MAX, Source};
 use waggle_proto::wire;
 
-use crate::call::Call;
+use crate::call::{Call, ReadAccess};
 use crate::error::CallError;
 use crate::guards::access::WriteAccess;
 
@@ -72,7 +72,7 @@ async fn propose(call: &Call, mut change: ChangeSections, batch: &mut Option<u64
     // If that changes one of them, apply refuses the command, and the page is planned again.
     if !change.returned.is_empty() {
         let returned = change.returned.iter().map(|id| (*id).into()).collect();
-        super::erasure::trash::mask(&call.unfiltered().without_request(), returned).await?;
+        super::erasure::trash::mask(&call.with_access(ReadAccess::WholeTenant).without_request(), returned).await?;
     }
     let removed = change.removed.first().copied();
     let only_frees = change.size() == change.removed.len();
@@ -85,7 +85,10 @@ async fn propose(call: &Call, mut change: ChangeSections, batch: &mut Option<u64
         call.propose(command).await?;
     }
     if let Some(id) = removed {
-        let removal = call.unfiltered().read_few(move |_, rows| Ok(rows.removal(id))).await?;
+        let removal = call
+            .with_access(ReadAccess::WholeTenant)
+            .read_few(move |_, rows| Ok(rows.removal(id)))
+            .await?;
         *batch = removal.map(|removal| removal.batch).or(*batch);
     }
     Ok(())

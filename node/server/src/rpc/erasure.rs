@@ -20,7 +20,7 @@ use waggle_proto::wire::{
 };
 use waggle_proto::wire::{RestoreTenantReply, RestoreTenantRequest, TrashReply, TrashRequest};
 
-use crate::call::Call;
+use crate::call::{Call, ReadAccess};
 use crate::engine::Engine;
 use crate::error::CallError;
 use crate::federation::Site;
@@ -40,7 +40,9 @@ pub(crate) struct ErasureCalls {
 impl ErasureCalls {
     /// Every step is idempotent, so none is recorded under the request ID.
     async fn begin(&self, context: Option<CallContext>) -> Result<Call, CallError> {
-        let call = Call::new(&self.engine, context)?.without_request().privileged();
+        let call = Call::new(&self.engine, context)?
+            .without_request()
+            .with_access(ReadAccess::Upkeep);
         self.engine.require_format(FormatVersion::SECOND)?;
         call.linearize().await?;
         Ok(call)

@@ -7,12 +7,12 @@ use waggle_domain::state::command::{Command, NoteUse};
 use waggle_domain::state::outcome::Outcome;
 use waggle_proto::wire::{self, NoteUseReply, NoteUseRequest};
 
-use crate::call::Call;
+use crate::call::{Call, ReadAccess};
 use crate::engine::Engine;
 use crate::error::CallError;
 
 pub(super) async fn handle(engine: &Arc<Engine>, request: NoteUseRequest) -> Result<NoteUseReply, CallError> {
-    let call = Call::new(engine, request.context)?.privileged();
+    let call = Call::new(engine, request.context)?.with_access(ReadAccess::Upkeep);
     if request.memories.len() > NoteUse::MEMORIES_MAX {
         let why = format!("{} ids; at most {}", request.memories.len(), NoteUse::MEMORIES_MAX);
         return Err(CallError::invalid("memories", why));

@@ -48,7 +48,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
         ..QueryRequest::default()
     };
     let (mut request, fetched) = query::fetch(&call, question).await?;
-    request.reader = message.personal.then(|| Arc::clone(&call.viewer));
+    request.reader = message.personal.then(|| Arc::clone(&call.rights.viewer));
     if message.personal && fetched.cover.is_one_project() {
         request.preferences = Box::pin(preferences(&call)).await?;
     }
@@ -101,10 +101,10 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
 
 /// The caller's preferences in all projects.
 async fn preferences(call: &Call) -> Result<Option<Vec<waggle_domain::base::id::Item>>, CallError> {
-    let Some(person) = &call.viewer.person else {
+    let Some(person) = &call.rights.viewer.person else {
         return Ok(None);
     };
-    let (personal, reader) = (person.project(), Arc::clone(&call.viewer));
+    let (personal, reader) = (person.project(), Arc::clone(&call.rights.viewer));
     let cover = call.warm_for(Reach::Preferences).await?;
     call.read(move |engine, _| {
         let index = engine.index(&cover)?;

@@ -11,7 +11,7 @@ use waggle_proto::wire::quota_service_server::QuotaService;
 use waggle_proto::wire::quotas_reply::Usage;
 use waggle_proto::wire::{QuotaSetting, QuotasReply, QuotasRequest, ShareRatesReply, ShareRatesRequest};
 
-use crate::call::Call;
+use crate::call::{Call, ReadAccess};
 use crate::engine::Engine;
 use crate::guards::quotas::SharedRates;
 
@@ -27,7 +27,7 @@ pub(crate) struct QuotaCalls {
 #[tonic::async_trait]
 impl QuotaService for QuotaCalls {
     async fn quotas(&self, request: Request<QuotasRequest>) -> Result<Response<QuotasReply>, Status> {
-        let call = Call::new(&self.engine, request.into_inner().context)?.privileged();
+        let call = Call::new(&self.engine, request.into_inner().context)?.with_access(ReadAccess::Upkeep);
         call.linearize().await?;
         Ok(Response::new(call.read(|_, rows| Ok(report(rows))).await?))
     }

@@ -30,7 +30,12 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StatsRequest) -> Resul
     call.linearize().await?;
     let shard = call.shard;
     // The feed is shared with all other end users.
-    let listed = call.viewer.end_user.clone().unwrap_or_else(|| request.project.clone());
+    let listed = call
+        .rights
+        .viewer
+        .end_user
+        .clone()
+        .unwrap_or_else(|| request.project.clone());
     let listed = Scope {
         project: listed,
         ..Scope::default()

@@ -89,7 +89,10 @@ pub(super) async fn handle(
         0 => TOPICS_MAX,
         topics => topics.min(TOPICS_MAX),
     };
-    let (project, personal) = (given.project_key(), call.viewer.person.as_ref().map(PersonId::project));
+    let (project, personal) = (
+        given.project_key(),
+        call.rights.viewer.person.as_ref().map(PersonId::project),
+    );
     let is_private = call.read_few(move |_, rows| {
         let has_personal = || {
             personal

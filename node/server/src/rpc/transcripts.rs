@@ -21,7 +21,7 @@ use waggle_proto::wire::transcripts_request::{Action, List, Put};
 use waggle_proto::wire::{self, SweepReport, TranscriptInfo, TranscriptStats, TranscriptsReply, TranscriptsRequest};
 
 use super::store_memory::check_text;
-use crate::call::Call;
+use crate::call::{Call, ReadAccess};
 use crate::engine::Engine;
 use crate::error::CallError;
 use crate::guards::approvals::refuse_if_held;
@@ -45,7 +45,9 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TranscriptsRequest) ->
     call.linearize().await?;
     let mut reply = TranscriptsReply::default();
     match action {
-        Action::Put(turns) => reply.transcripts = Box::pin(put(&call.for_transcript_write(), turns)).await?,
+        Action::Put(turns) => {
+            reply.transcripts = Box::pin(put(&call.with_access(ReadAccess::WritableTranscripts), turns)).await?
+        }
         Action::Decode(decode) => reply.text = decode_frame(&call, &decode.project, decode.frame).await?,
         Action::List(filter) => reply = call.read(move |_, rows| list(rows, &filter)).await?,
         Action::Stats(of) => reply.stats = Some(call.read(move |_, rows| Ok(stats(rows, &of.project))).await?),

@@ -8,7 +8,7 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::federation::RecordKey;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::Memory;
-use waggle_domain::graph::section::Place;
+use waggle_domain::graph::section::SectionLocation;
 use waggle_domain::query::line::{Line, LineState};
 use waggle_domain::query::sections::Written;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -81,7 +81,7 @@ pub(super) fn brief_with(rows: TenantRows<'_>, memory: &Memory, at: Millis, conf
 fn add_origin(rows: TenantRows<'_>, memory: &Memory, line: &Line<'_>, view: &mut wire::Memory) {
     view.editor = line.editor().map(|editor| editor.0).unwrap_or_default();
     // An import is no edit.
-    if Place::of(memory).is_some_and(|place| !place.is_edited(memory)) {
+    if SectionLocation::of(memory).is_some_and(|place| !place.is_edited(memory)) {
         view.editor.clear();
     }
     view.is_confirmed = line.has_stored_confirmation();

@@ -6,9 +6,11 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail};
 use serde_json::{Value, json};
+use waggle_client::commands::erase::read_text;
 use waggle_client::failure::{self, Failure};
 use waggle_client::output::print_error;
 use waggle_domain::base::id::{ErasedId, Item, TenantId};
+use waggle_domain::base::removal_flag::RemovalFlag;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::erasure::record::{ErasureRecord, SelectorKind};
 use waggle_domain::state::recovery::RemovalRow;
@@ -18,7 +20,6 @@ use waggle_node::Rebuild;
 use waggle_proto::wire::erase_request::Selector;
 
 use super::{Remote, patiently};
-use waggle_client::commands::erase::read_text;
 
 pub(super) const REMEDY: &str = "give what was erased again with --erased-text-file or --erased-pattern, or admit the unsearched items with --accept-unsearched";
 const ROWS_AT_ONCE: usize = 256;
@@ -209,7 +210,7 @@ impl Repeated {
                 Item::Turn(id) => ("transcript", id.into(), rows.turn_row(id).is_some()),
             };
             let reason = || {
-                if rows.is_erased(ErasedId::on_request(id)) {
+                if rows.has_flag(RemovalFlag::erased(id)) {
                     "erased"
                 } else {
                     "unsearched"

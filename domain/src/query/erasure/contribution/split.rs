@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Fields, NOBODY, is_own_alias, is_own_change};
-use crate::base::id::{ErasedId, Principal};
+use crate::base::id::Principal;
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::time::Millis;
 use crate::federation::site_of;
 use crate::governance::erasure::Contribution;
@@ -320,8 +321,8 @@ impl Split<'_> {
     pub(super) fn is_metadata_erased(&self, rows: TenantRows<'_>, is_erased: &[bool]) -> Option<bool> {
         let (mut verdict, mut has_any) = (Some(self.erased.is_origin), self.erased.is_origin);
         for (version, is_erased) in self.sources.versions.iter().zip(is_erased) {
-            let [is_set, is_kept] = [ErasedId::of_replaced_metadata, ErasedId::of_kept_metadata]
-                .map(|of| rows.is_erased(of(self.sources.memory.id, version.version)));
+            let is_set = rows.has_flag(RemovalFlag::MetadataReplaced(self.sources.memory.id, version.version));
+            let is_kept = rows.has_flag(RemovalFlag::MetadataKept(self.sources.memory.id, version.version));
             let may_set = !is_kept && is_own_change(self.sources, version, &|author| author.0 != NOBODY);
             match version.reason {
                 _ if is_set || version.note == Version::ADDED_METADATA => {

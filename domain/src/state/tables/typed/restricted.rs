@@ -219,7 +219,7 @@ impl<'a> Restricted<'a> {
                 self.reads_namespace(namespace) && (!self.hides_restricted || self.sees_turn(*id))
             }
             // These IDs tell recall how much of a turn to leave out. The trash itself stays hidden.
-            TenantKey::Removal(RemovalKey::Dependent(source, _)) => self.all.is_erased(*source),
+            TenantKey::Removal(RemovalKey::Dependent(source, _)) => self.all.has_flag_key(*source),
             TenantKey::Removal(RemovalKey::Hidden(_)) => true,
             // It has no text, and is read for a project that the reader has been checked for.
             TenantKey::Section(_) => true,

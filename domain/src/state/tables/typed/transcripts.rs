@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use super::{ID_MAX, ID_MIN, TenantRows, cluster_policy};
 use crate::base::id::{ErasedId, MessageId, TurnId};
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::time::Millis;
 use crate::governance::policy::{Policies, Policy};
 use crate::graph::transcript::storage::{Queue, Queued, Totals, TranscriptKey, TranscriptRow, TurnInfo};
@@ -150,9 +151,20 @@ impl TenantRows<'_> {
         row!(self.tables, self.key(TenantKey::MessageOf(turn)), Message)
     }
 
-    /// Whether something was here and was cleared.
+    #[doc(hidden)]
+    pub fn has_flag(&self, flag: RemovalFlag<'_>) -> bool {
+        self.has_flag_key(flag.key())
+    }
+
+    /// For a flag of which only the key is known, because a command, a backup or an index row carries it.
+    #[doc(hidden)]
+    pub fn has_flag_key(&self, key: ErasedId) -> bool {
+        self.tables.get(&self.key(TenantKey::Erased(key))).is_some()
+    }
+
+    /// Whether a removal has left a row with this key. For an item's own ID, that is so after a clear too, which can be undone.
     pub fn is_erased(&self, id: impl Into<ErasedId>) -> bool {
-        self.tables.get(&self.key(TenantKey::Erased(id.into()))).is_some()
+        self.has_flag_key(id.into())
     }
 
     /// A session.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_domain::apply::restore::{adopt_records, erase_page, erased_names};
 use waggle_domain::base::id::{ErasedId, MemoryId, TenantId};
+use waggle_domain::base::removal_flag::RemovalFlag;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::erasure::Target;
 use waggle_domain::governance::erasure::record::{ErasureRecord, SelectorKind};
@@ -54,7 +55,7 @@ impl Later {
                 let is_unsearched =
                     removal.cause != RemovalCause::Restored && removal.gone_at.is_some_and(|gone| gone <= searched_at);
                 let holds = removal.cause == RemovalCause::Erased || is_unsearched;
-                for id in [*id, ErasedId::of_deletion(MemoryId::from_bytes(id.bytes()))] {
+                for id in [*id, RemovalFlag::Deleted(MemoryId::from_bytes(id.bytes())).key()] {
                     _ = if holds {
                         self.undone.remove(&id)
                     } else {

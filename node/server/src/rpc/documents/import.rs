@@ -3,18 +3,19 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use waggle_documents::{Import, MovedSection, PagePlan};
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::scope::namespace_of;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::policy::Policies;
 use waggle_domain::state::sections::ChangeSections;
 use waggle_formats::redaction::{self, covers};
-use waggle_formats::vault::documents::{Departure, Import, Page, PagePlan, Source, is_draft};
+use waggle_formats::vault::documents::{Page, Source, is_draft};
 use waggle_proto::wire::import_pages_reply::{Notice, Result as PageResult};
 use waggle_proto::wire::import_pages_request::File;
 use waggle_proto::wire::{ImportPagesReply, ImportPagesRequest, SectionDeparture};
 
-use crate::call::Call;
+use crate::call::{Call, ReadAccess};
 use crate::engine::Engine;
 use crate::error::CallError;
 use crate::guards::redaction::{policies, with_pass};
@@ -77,7 +78,7 @@ async fn plan(
 ) -> Result<Vec<(PageResult, Vec<ChangeSections>)>, CallError> {
     let policies = policies(call).await?;
     let author = call.principal.clone();
-    call.unfiltered()
+    call.with_access(ReadAccess::WholeTenant)
         .read(move |engine, rows| {
             let deadline = Instant::now() + STEP_TIME;
             let now = engine.now(rows);
@@ -171,17 +172,17 @@ fn result_of(planned: Result<PagePlan, String>) -> (PageResult, Vec<ChangeSectio
     (result, commands)
 }
 
-fn departure_of(message: &SectionDeparture) -> Result<Departure, CallError> {
+fn departure_of(message: &SectionDeparture) -> Result<MovedSection, CallError> {
     let Ok(bytes) = message.section.as_slice().try_into() else {
         return Err(CallError::invalid("moved", "an ID has 16 bytes"));
     };
-    Ok(Departure {
+    Ok(MovedSection {
         page: message.page,
         section: MemoryId::from_bytes(bytes),
     })
 }
 
-fn message_of(departure: Departure) -> SectionDeparture {
+fn message_of(departure: MovedSection) -> SectionDeparture {
     SectionDeparture {
         page: departure.page,
         section: departure.section.bytes().to_vec(),

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use waggle_documents::{Inventory, corrected_pages, sources};
 use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::section::Place;
+use waggle_domain::graph::section::SectionLocation;
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_formats::vault::documents::{Inventory, Source, corrected_pages, sources};
+use waggle_formats::vault::documents::Source;
 use waggle_proto::wire::list_sources_reply::{Page, Source as Listed};
 use waggle_proto::wire::{self, ListSourcesReply, ListSourcesRequest};
 
@@ -21,7 +22,7 @@ pub(in crate::rpc) async fn handle(
     let call = Call::new(engine, request.context)?;
     let source = super::source_of(&call, request.source)?;
     call.linearize().await?;
-    let is_end_user = call.viewer.end_user.is_some();
+    let is_end_user = call.rights.viewer.end_user.is_some();
     call.read(move |engine, rows| {
         let mut keys = match name_key(&source.project) {
             key if key.is_empty() && !request.lists_pages => rows.project_keys("", usize::MAX),
@@ -86,7 +87,12 @@ fn sections_of(rows: TenantRows<'_>, source: &Source, page: u64, now: Millis) ->
     let stored = Inventory::of(rows, source).pages.remove(&page).unwrap_or_default();
     let mut sections = Vec::from_iter(stored.sections.into_iter().filter_map(|id| rows.memory(id)));
     // Before format 8 they had no positions, and were stored in their order.
-    sections.sort_by_cached_key(|memory| (Place::of(memory).map(|place| place.position), memory.recorded_at));
+    sections.sort_by_cached_key(|memory| {
+        (
+            SectionLocation::of(memory).map(|place| place.position),
+            memory.recorded_at,
+        )
+    });
     ListSourcesReply {
         sections: sections.iter().map(|memory| wire::memory(memory, &[], now)).collect(),
         ..ListSourcesReply::default()

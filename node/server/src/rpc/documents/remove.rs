@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use waggle_formats::vault::documents::{Inventory, removals};
+use waggle_documents::{Inventory, removals};
 use waggle_proto::wire::{RemovePagesReply, RemovePagesRequest};
 
 use crate::call::Call;

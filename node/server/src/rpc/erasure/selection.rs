@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use regex::Regex;
 use waggle_domain::base::format::FormatVersion;
-use waggle_domain::base::id::{ErasedId, MemoryId};
+use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::owner::{is_end_user, person_of};
+use waggle_domain::base::removal_flag::RemovalFlag;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::erasure::literal::{Literal, composed, matches_any_form};
 use waggle_domain::governance::erasure::record::Name;
@@ -16,7 +17,7 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::EraseRequest;
 use waggle_proto::wire::erase_request::Selector as Requested;
 
-use crate::call::Call;
+use crate::call::{Call, ReadAccess};
 use crate::error::CallError;
 
 const SELECTOR_BYTES_MAX: usize = 4_096;
@@ -45,6 +46,7 @@ impl Selection {
                 let mut projects = list.names_of(&given);
                 // It may be from before the repository was listed.
                 let person = call
+                    .rights
                     .viewer
                     .person
                     .as_ref()
@@ -55,7 +57,7 @@ impl Selection {
                         .map(|person| personal_project(person, &projects[0])),
                 );
                 let mut names = BTreeSet::new();
-                for author in call.viewer.authors.iter().chain([&call.principal]) {
+                for author in call.rights.viewer.authors.iter().chain([&call.principal]) {
                     names.extend(projects.iter().map(|key| Name::Session {
                         id: id.clone(),
                         project: (!key.is_empty()).then(|| key.clone()),
@@ -138,7 +140,7 @@ impl Selection {
 
 /// Returns the call that erases, which sees every row. People may erase their own words wherever they wrote them.
 pub(super) async fn authorize(caller: &Call, selection: &Selection, request: &EraseRequest) -> Result<Call, CallError> {
-    let call = caller.unfiltered();
+    let call = caller.with_access(ReadAccess::WholeTenant);
     if let (true, Some(Name::Session { id, .. })) = (request.own, selection.name().cloned()) {
         let named = selection.projects_of_session();
         call.engine.require_format(FormatVersion::FIFTH)?;
@@ -161,7 +163,7 @@ pub(super) async fn authorize(caller: &Call, selection: &Selection, request: &Er
         if request.cursor.is_empty() && !is_theirs.await? {
             return Err(CallError::rejected("not_found", missing));
         }
-    } else if let Some(permissions) = &caller.permissions
+    } else if let Some(permissions) = &caller.rights.permissions
         && !selection
             .project()
             .is_some_and(|key| permissions.allows_project(Right::Write, key))
@@ -187,7 +189,7 @@ fn is_held(call: &Call, rows: TenantRows<'_>, session: &str) -> bool {
 
 /// Turns that were removed earlier may still be in the trash or in backups.
 fn may_have_written(call: &Call, rows: TenantRows<'_>, project: &str, session: &str) -> bool {
-    rows.is_erased(ErasedId::of_session(project, session))
+    rows.has_flag(RemovalFlag::TitleRemoved(project, session))
         || rows.session(project, session).is_some_and(|_| {
             let turns = rows.turns_of_session(project, session, usize::MAX);
             turns.is_empty()

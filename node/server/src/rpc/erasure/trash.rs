@@ -19,7 +19,7 @@ use waggle_proto::wire::trash_reply::Item;
 use waggle_proto::wire::trash_request::Action;
 use waggle_proto::wire::{TrashReply, TrashRequest};
 
-use crate::call::Call;
+use crate::call::{Call, ReadAccess};
 use crate::engine::Engine;
 use crate::error::CallError;
 use crate::guards::redaction::with_pass;
@@ -74,14 +74,18 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TrashRequest) -> Resul
         request.action(),
     );
     // An administrator's clear takes personal and restricted projects too, so its undo must. It shows none of their text.
-    if request.is_administrator && action != Action::List && request.id.is_none() && call.viewer.end_user.is_none() {
-        call = call.privileged();
+    if request.is_administrator
+        && action != Action::List
+        && request.id.is_none()
+        && call.rights.viewer.end_user.is_none()
+    {
+        call = call.with_access(ReadAccess::Upkeep);
     }
     engine.require_format(FormatVersion::FOURTH)?;
     call.linearize().await?;
     let (caller, asked) = (call.clone(), request.clone());
     let (chosen, mut reply) = call
-        .unfiltered()
+        .with_access(ReadAccess::WholeTenant)
         .read(move |_, rows| choose(&caller, rows, &asked))
         .await?;
     let ids = |some: &[Chosen]| some.iter().map(|one| one.id).collect();
@@ -91,7 +95,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TrashRequest) -> Resul
             return Ok(reply);
         }
         Action::Restore => {
-            mask(&call.unfiltered(), ids(&chosen)).await?;
+            mask(&call.with_access(ReadAccess::WholeTenant), ids(&chosen)).await?;
             let mut projects: BTreeMap<String, Vec<ErasedId>> = BTreeMap::new();
             chosen
                 .iter()
@@ -107,7 +111,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TrashRequest) -> Resul
             }
         }
         Action::Empty => {
-            let all = call.unfiltered();
+            let all = call.with_access(ReadAccess::WholeTenant);
             if let Some(last_batch) = chosen.iter().map(|one| one.entry.batch).max() {
                 all.propose_always(command(
                     &call.tenant,
@@ -120,7 +124,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TrashRequest) -> Resul
             }
         }
     }
-    call.unfiltered()
+    call.with_access(ReadAccess::WholeTenant)
         .read(move |_, rows| {
             for (one, kind) in chosen.iter().filter_map(|one| Some((one, one.kind()?))) {
                 match rows.trash_entry(one.id) {

@@ -3,8 +3,9 @@
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 
-use waggle_domain::base::id::{ErasedId, MessageId};
+use waggle_domain::base::id::MessageId;
 use waggle_domain::base::kind::Role;
+use waggle_domain::base::removal_flag::RemovalFlag;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
@@ -116,7 +117,7 @@ fn settled_identity(rows: TenantRows<'_>, scope: &Scope, message: &Given) -> Mes
         // What was stored before this was said is another message.
         let was_stored = stored(undated).is_some_and(|turn| turn.recorded_at > message.observed_at);
         if was_stored
-            || rows.is_erased(ErasedId::of_message(
+            || rows.has_flag(RemovalFlag::MessageGone(
                 &project,
                 &scope.session_id,
                 undated,

@@ -1,8 +1,9 @@
 //! The messages of a hand-off as a part of their session: which of them are stored, what stands before them, and which
 //! logical turns still hold something to extract.
 
-use waggle_domain::base::id::{ErasedId, PairId, TurnId};
+use waggle_domain::base::id::{PairId, TurnId};
 use waggle_domain::base::kind::Role;
+use waggle_domain::base::removal_flag::RemovalFlag;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::state::handoff::{LogicalTurn, Windows};
@@ -76,11 +77,12 @@ impl Sequence {
                             {
                                 return Err(CallError::message_id_reused(index));
                             }
-                            let mark = |content| ErasedId::of_message(&project, &session, identity, content);
+                            let mark = |content| RemovalFlag::MessageGone(&project, &session, identity, content).key();
                             // Other IDs, such as numbers, recur in other people's conversations.
-                            let anywhere = unmasked.map(|_| ErasedId::of_conversation_message(&session, identity));
+                            let anywhere =
+                                unmasked.map(|_| RemovalFlag::ConversationMessageGone(&session, identity).key());
                             let mut marks = contents.into_iter().chain(unmasked).map(mark).chain(anywhere);
-                            let erased = message.is_none() && marks.any(|mark| rows.is_erased(mark));
+                            let erased = message.is_none() && marks.any(|mark| rows.has_flag_key(mark));
                             // Nothing is extracted from a prompt that is stored as a program's.
                             let is_other = message.is_some_and(|message| {
                                 message.content != contents[0] && message.content == contents[1]

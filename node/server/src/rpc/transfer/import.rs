@@ -113,7 +113,7 @@ impl Import {
             .clone()
             .ok_or_else(|| CallError::invalid("head", "is missing on the first part"))?;
         let call = Call::new(engine, head.context.clone())?;
-        if call.permissions.is_some() {
+        if call.rights.permissions.is_some() {
             return Err(crate::guards::permissions::needs_unrestricted());
         }
         Self::new(call, head)
@@ -121,7 +121,7 @@ impl Import {
 
     fn new(call: Call, head: ImportHead) -> Result<Self, CallError> {
         let format = call.engine.placement.load().format;
-        let reader = Reader::new(&head, &call.principal, &call.viewer, format)?;
+        let reader = Reader::new(&head, &call.principal, &call.rights.viewer, format)?;
         Ok(Self {
             batch: Batch::default(),
             tried: Vec::new(),

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use waggle_domain::base::id::ErasedId;
+use waggle_domain::base::removal_flag::RemovalFlag;
 use waggle_domain::graph::record::Record;
 use waggle_domain::query::erased::without_erased;
 use waggle_domain::state::import::{ConflictReason, Imported, RecordKind};
@@ -32,7 +33,7 @@ impl LeftOut {
         let report = &mut self.report;
         let (count, conflict) = match &record {
             Record::Session(_) => (&mut report.sessions.unchanged, None),
-            Record::Turn(turn, _) if rows.turn_row(turn.id).is_none() && rows.is_erased(turn.id) => (
+            Record::Turn(turn, _) if rows.turn_row(turn.id).is_none() && rows.has_flag(RemovalFlag::gone(turn.id)) => (
                 &mut report.turns.unchanged,
                 Some((RecordKind::Turn, turn.id.bytes(), ConflictReason::Erased)),
             ),

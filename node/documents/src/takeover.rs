@@ -1,40 +1,132 @@
-//! Takes over what was imported without a source's name, or before format 8, with its corrections.
+//! Takes over what release 0.5.0, or an import without a source's name, has stored, and keeps its corrections.
+//!
+//! Such an import left no rows of sections, so this module divides the file as 0.5.0 did, and compares the parts with the memories and
+//! their tombstones. Only [`Import::plan`] calls it, through [`Takeover`].
 
-pub(super) mod renamed;
-pub(super) mod withdrawn;
+mod renamed;
+mod withdrawn;
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use self::renamed::Candidate;
+use self::withdrawn::Withdrawn;
 use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::facts::{LineFacts, Owner};
 use waggle_domain::graph::memory::{Erased, Memory, State};
-use waggle_domain::graph::section::{Place, page_of, sentences, unnamed_source, wording_of};
+use waggle_domain::graph::section::{SectionLocation, page_of, sentences, unnamed_source, wording_of};
+use waggle_formats::vault::documents::format_7::{Section, WITHDRAWN_WHOLE, digest, divided, first_id};
+use waggle_formats::vault::documents::units::{digest_of_line, digest_of_sentence, heading_of, text_digest};
+use waggle_formats::vault::documents::{Page, derived_id};
 use waggle_language::deleted::{generations, is_deleted};
 
-use super::import::{Import, PageReport};
-use super::inventory::{Folder, origin_of, path_key};
-use super::known::{Correction, Known, withdrawal};
-use super::matching::{Matching, words};
-use super::page::{Page, earlier_note};
-use super::units::{digest_of_line, digest_of_sentence, essence, heading_of};
-use super::writes::read_section;
-use crate::vault::document::{Section, sections};
-use crate::vault::freeform::{WITHDRAWN_WHOLE, digest, first_id};
-use crate::waggle::fields::derived;
+use crate::import::Import;
+use crate::inventory::{Folder, Survey, origin_of, path_key};
+use crate::matching::{Matching, words};
+use crate::report::PageReport;
+use crate::stored::{Correction, StoredSection, removal_by_person};
+use crate::writes::read_section;
 
 /// A heading may have lost this many parts since format 7 imported it.
 const PARTS_LOST_MAX: u32 = 8;
 /// A shorter end of a text may begin the next unit by chance.
 const OVERLAP_BYTES_MIN: usize = 8;
 
+/// The sections of a source that are read to learn how old the source is.
+const AGE_SAMPLE: usize = 64;
+
+/// What the takeovers of one import have read of the project.
+#[derive(Default)]
+pub(crate) struct Cache {
+    survey: OnceCell<Survey>,
+    withdrawn: OnceCell<Withdrawn>,
+    oldest_section: OnceCell<Option<Millis>>,
+    candidates: OnceCell<Vec<Candidate>>,
+}
+
+/// The takeover of one page.
+pub(crate) struct Takeover {
+    /// The source has no memory of this page yet.
+    is_new: bool,
+    /// The notes as which the file was once imported whole. The page's sections replace them.
+    pub(crate) whole_notes: Vec<Memory>,
+}
+
+impl Takeover {
+    /// If the page is new to the source, adds the sections that the project has under the same path.
+    pub(crate) fn begin(
+        import: &Import<'_>,
+        page: &Page,
+        matching: &mut Matching<'_>,
+        report: &mut PageReport,
+    ) -> Result<Self, String> {
+        let is_new = matching.has_no_memories();
+        let mut notes = Vec::new();
+        if is_new {
+            notes = whole_notes(import, page)?;
+            take_over(import, page, matching, report);
+        }
+        Ok(Self {
+            is_new,
+            whole_notes: notes,
+        })
+    }
+
+    /// If nothing is stored of the page even now, looks for it under another path.
+    pub(crate) fn follow_rename(
+        &self,
+        import: &Import<'_>,
+        page: &Page,
+        matching: &mut Matching<'_>,
+        report: &mut PageReport,
+    ) {
+        if self.is_new && import.source.is_named() && matching.stored.is_empty() {
+            renamed::take_over(import, page, matching, report);
+        }
+    }
+
+    /// Keeps out the parts that somebody deleted or erased before the takeover.
+    pub(crate) fn withhold_removed(&self, import: &Import<'_>, page: &Page, matching: &mut Matching<'_>) {
+        withhold(import, page, matching, self.is_new);
+        if self.is_new {
+            renamed::withhold(import, page, matching);
+        }
+    }
+}
+
+fn survey<'i>(import: &'i Import<'_>) -> &'i Survey {
+    import
+        .takeover
+        .survey
+        .get_or_init(|| Survey::of(import.rows, import.source))
+}
+
+fn withdrawn<'i>(import: &'i Import<'_>) -> &'i Withdrawn {
+    import.takeover.withdrawn.get_or_init(|| Withdrawn::of(import))
+}
+
+/// About when the oldest section of this source, or without a source, was imported.
+fn oldest_section(import: &Import<'_>) -> Option<Millis> {
+    *import.takeover.oldest_section.get_or_init(|| {
+        let sample = import
+            .source_rows()
+            .iter()
+            .filter_map(|(key, _)| import.rows.memory(key.memory));
+        let ages = sample.take(AGE_SAMPLE).map(|memory| memory.recorded_at);
+        ages.chain(survey(import).oldest).min()
+    })
+}
+
 /// The notes as which the file was imported whole, and which its sections replace.
-pub(super) fn whole_notes(import: &Import<'_>, page: &Page) -> Result<Vec<Memory>, String> {
+fn whole_notes(import: &Import<'_>, page: &Page) -> Result<Vec<Memory>, String> {
     let note = Folder::note_of(&import.source.folder, &page.file);
-    let ids = import.survey().whole_notes.get(&note).into_iter().flatten();
+    let ids = survey(import).whole_notes.get(&note).into_iter().flatten();
     let notes = Vec::from_iter(ids.filter_map(|id| import.rows.memory(*id)));
     let was_retired = notes.iter().any(|note| note.state_at(import.now) == State::Closed);
-    let was_deleted = notes.is_empty() && withdrawal(import.rows, first_id(&import.project, &note, "1")).is_some();
-    let has_sections = import.survey().unnamed.contains_key(&path_key(&page.file));
+    let was_deleted =
+        notes.is_empty() && removal_by_person(import.rows, first_id(&import.project, &note, "1")).is_some();
+    let has_sections = survey(import).unnamed.contains_key(&path_key(&page.file));
     if (was_retired || was_deleted) && !has_sections {
         return Err(WITHDRAWN_WHOLE.to_owned());
     }
@@ -42,19 +134,19 @@ pub(super) fn whole_notes(import: &Import<'_>, page: &Page) -> Result<Vec<Memory
 }
 
 /// Adds the sections that the project has of a page which is new to this source.
-pub(super) fn take_over(import: &Import<'_>, page: &Page, matching: &mut Matching<'_>, report: &mut PageReport) {
+fn take_over(import: &Import<'_>, page: &Page, matching: &mut Matching<'_>, report: &mut PageReport) {
     let Import { source, rows, now, .. } = *import;
-    let survey = import.survey();
+    let survey = survey(import);
     let unindexed = survey.unindexed.get(&source.page_of(&page.file)).into_iter().flatten();
     for memory in unindexed.filter_map(|id| rows.memory(*id)) {
-        let place = Place::of(&memory).unwrap_or_default();
+        let place = SectionLocation::of(&memory).unwrap_or_default();
         matching
-            .known
-            .push(Known::gone(memory.id, place, None).with(memory, now));
+            .stored
+            .push(StoredSection::gone(memory.id, place, None).with(memory, now));
     }
     if source.is_named() {
-        let of_folder = import.known_of(unnamed_source(&source.folder), page_of(&page.file, false));
-        matching.known.extend(of_folder);
+        let of_folder = import.stored_sections(unnamed_source(&source.folder), page_of(&page.file, false));
+        matching.stored.extend(of_folder);
     }
     report.has_copy = survey.named_pages.contains(&page_of(&page.file, true));
     for (folder, (_, ids)) in survey.unnamed.get(&path_key(&page.file)).into_iter().flatten() {
@@ -68,7 +160,7 @@ pub(super) fn take_over(import: &Import<'_>, page: &Page, matching: &mut Matchin
         }
         match folder {
             Folder::Placed { .. } if is_own => {}
-            Folder::Placed { source, page } => matching.known.extend(import.known_of(*source, *page)),
+            Folder::Placed { source, page } => matching.stored.extend(import.stored_sections(*source, *page)),
             Folder::Earlier(_) => add_earlier(import, page, memories, matching),
         }
     }
@@ -91,10 +183,6 @@ fn is_copy(page: &Page, memories: &[Memory]) -> bool {
     !old.is_empty() && 3 * (&old & &new).len() >= 2 * old.len()
 }
 
-fn divided(page: &Page) -> Vec<Section> {
-    earlier_note(&page.file, &page.raw).map_or_else(Vec::new, |note| sections(&note))
-}
-
 /// A section that was corrected or pinned keeps the range that has its imported text. The others are divided anew.
 fn add_earlier(import: &Import<'_>, page: &Page, memories: Vec<Memory>, matching: &mut Matching<'_>) {
     let present = BTreeMap::from_iter(divided(page).into_iter().map(|one| (digest(&one.content), one.content)));
@@ -106,12 +194,12 @@ fn add_earlier(import: &Import<'_>, page: &Page, memories: Vec<Memory>, matching
         let is_edited = digest(&memory.content) != origin.text && !is_own;
         let mut imported = memory.content.clone();
         if is_edited {
-            let known = present.get(&origin.text).cloned();
-            imported = known.or_else(|| imported_text(import, &memory)).unwrap_or_default();
+            let in_file = present.get(&origin.text).cloned();
+            imported = in_file.or_else(|| imported_text(import, &memory)).unwrap_or_default();
         }
         let (label, text) = imported.split_once('\n').unwrap_or((&memory.label, ""));
         let number = origin.part.rsplit('.').next().and_then(|number| number.parse().ok());
-        let place = Place {
+        let place = SectionLocation {
             position: number.unwrap_or_default(),
             heading: heading_of(label),
             wording: if is_edited {
@@ -121,16 +209,16 @@ fn add_earlier(import: &Import<'_>, page: &Page, memories: Vec<Memory>, matching
             },
             expires_at: memory.valid_to.filter(|end| Some(*end) == page.valid_to),
             units: digests_of(text),
-            ..Place::default()
+            ..SectionLocation::default()
         };
         let is_unchanged = present.contains_key(&origin.text) || (!text.is_empty() && whole.contains(&squeezed(text)));
         let units = locate(matching, text, place.heading);
-        let mut known = Known::gone(memory.id, place, None).with(memory, import.now);
-        known.is_earlier = true;
-        if known.is_plain() || !is_unchanged || units.is_empty() {
-            matching.known.push(known);
+        let mut stored = StoredSection::gone(memory.id, place, None).with(memory, import.now);
+        stored.is_of_format_7 = true;
+        if stored.is_plain() || !is_unchanged || units.is_empty() {
+            matching.stored.push(stored);
         } else {
-            assign(matching, &units, known);
+            assign(matching, &units, stored);
         }
     }
 }
@@ -146,29 +234,29 @@ fn digests_of(text: &str) -> Vec<u64> {
 }
 
 /// Withholds the parts that were deleted or erased under format 7, of which no row tells.
-pub(super) fn withhold(import: &Import<'_>, page: &Page, matching: &mut Matching<'_>, is_new: bool) {
+fn withhold(import: &Import<'_>, page: &Page, matching: &mut Matching<'_>, is_new: bool) {
     // Nothing was ever removed.
     if import.rows.removal_state().last_batch == 0 {
         return;
     }
     let parts = divided(page);
-    let stored = import.rows.sections(
+    let page_rows = import.rows.sections(
         &import.project,
         Some(import.source.digest()),
         Some(import.source.page_of(&page.file)),
     );
-    let rows_of_page = stored.iter().map(|(key, row)| (key.memory, &row.place));
-    let all_known = rows_of_page.chain(matching.known.iter().map(|known| (known.id, &known.place)));
-    let (ids, places): (BTreeSet<MemoryId>, Vec<&Place>) = all_known.unzip();
-    let essences = |digests: &[u64]| Vec::from_iter(digests.iter().map(|digest| essence(*digest)));
-    let texts = BTreeSet::from_iter(places.into_iter().map(|place| essences(&place.units)));
+    let rows_of_page = page_rows.iter().map(|(key, row)| (key.memory, &row.place));
+    let all_stored = rows_of_page.chain(matching.stored.iter().map(|stored| (stored.id, &stored.place)));
+    let (ids, places): (BTreeSet<MemoryId>, Vec<&SectionLocation>) = all_stored.unzip();
+    let text_digests = |digests: &[u64]| Vec::from_iter(digests.iter().map(|digest| text_digest(*digest)));
+    let texts = BTreeSet::from_iter(places.into_iter().map(|place| text_digests(&place.units)));
 
     let mut gone = withdrawn_parts(import, page, &parts, matching);
     gone.retain(|(id, ..)| !ids.contains(id));
     for part in &parts {
         let text = part.content.split_once('\n').map_or("", |(_, text)| text);
         let units = locate(matching, text, heading_of(&part.label));
-        if units.is_empty() || texts.contains(&essences(&matching.units.digests(&units))) {
+        if units.is_empty() || texts.contains(&text_digests(&matching.units.digests(&units))) {
             continue;
         }
         let hash = Erased::hash_of(&part.label, &part.content);
@@ -182,7 +270,7 @@ pub(super) fn withhold(import: &Import<'_>, page: &Page, matching: &mut Matching
                 &read_section(import, page, &part.label, &part.content),
             )
         {
-            let id = id.unwrap_or_else(|| MemoryId::from_uuid(derived(&format!("withheld/{}", part.content))));
+            let id = id.unwrap_or_else(|| derived_id(&format!("withheld/{}", part.content)));
             assign_gone(import, matching, &units, id);
         }
     }
@@ -193,8 +281,9 @@ pub(super) fn withhold(import: &Import<'_>, page: &Page, matching: &mut Matching
                 .iter()
                 .find(|part| is_new && name_of(&part.label, part.number) == name)?;
             let text = part.content.split_once('\n')?.1;
-            let is_stored = |known: &Known| known.memory.as_ref().is_some_and(|one| one.content.contains(text));
-            (!matching.known.iter().any(is_stored)).then(|| locate(matching, text, heading_of(&part.label)))
+            let is_stored =
+                |stored: &StoredSection| stored.memory.as_ref().is_some_and(|one| one.content.contains(text));
+            (!matching.stored.iter().any(is_stored)).then(|| locate(matching, text, heading_of(&part.label)))
         };
         if let Some(units) = hash.and_then(|hash| run_with_hash(matching, hash)).or_else(by_number) {
             assign_gone(import, matching, &units, id);
@@ -215,7 +304,7 @@ fn withdrawn_parts(
 ) -> Vec<(MemoryId, String, Option<[u8; 16]>)> {
     let rows = import.rows;
     let mut notes = BTreeSet::from([Folder::note_of(&import.source.folder, &page.file)]);
-    let memories = matching.known.iter().filter_map(|known| known.memory.as_ref());
+    let memories = matching.stored.iter().filter_map(|stored| stored.memory.as_ref());
     notes.extend(memories.filter_map(origin_of).map(|origin| origin.note));
     let counts = BTreeMap::from_iter(parts.iter().map(|part| (part.label.as_str(), part.number)));
     let mut all = Vec::new();
@@ -225,7 +314,7 @@ fn withdrawn_parts(
                 let is_used =
                     |id: &MemoryId| rows.resolved(*id).is_some() || rows.tombstone(rows.follow(*id)).is_some();
                 let mut used = generations(first_id(&import.project, note, &name)).take_while(is_used);
-                if let Some(id) = used.find(|id| withdrawal(rows, *id).is_some()) {
+                if let Some(id) = used.find(|id| removal_by_person(rows, *id).is_some()) {
                     let erased = rows.tombstone(id).and_then(|tombstone| tombstone.of);
                     all.push((id, name, erased.map(|erased| erased.content_hash)));
                 }
@@ -239,12 +328,12 @@ fn withdrawn_parts(
 /// took the documents with their importer, and says nothing about their text.
 fn erased_with(import: &Import<'_>, hash: [u8; 16]) -> Option<MemoryId> {
     let rows = import.rows;
-    let oldest = import.oldest_section()?;
+    let oldest = oldest_section(import)?;
     if oldest >= rows.retention().erased_at? {
         return None;
     }
-    let id = *import.withdrawn().by_hash.get(&hash)?;
-    (oldest < rows.tombstone(id)?.deleted_at && withdrawal(rows, id) == Some(Correction::Erased)).then_some(id)
+    let id = *withdrawn(import).by_hash.get(&hash)?;
+    (oldest < rows.tombstone(id)?.deleted_at && removal_by_person(rows, id) == Some(Correction::Erased)).then_some(id)
 }
 
 /// The free units that make the text of a tombstone.
@@ -264,23 +353,23 @@ fn run_with_hash(matching: &Matching<'_>, hash: [u8; 16]) -> Option<Vec<usize>> 
 }
 
 fn assign_gone(import: &Import<'_>, matching: &mut Matching<'_>, units: &[usize], id: MemoryId) {
-    let correction = withdrawal(import.rows, id).unwrap_or(Correction::Deleted);
-    let mut known = Known::gone(id, Place::default(), Some(correction));
-    known.is_earlier = true;
-    assign(matching, units, known);
+    let correction = removal_by_person(import.rows, id).unwrap_or(Correction::Deleted);
+    let mut stored = StoredSection::gone(id, SectionLocation::default(), Some(correction));
+    stored.is_of_format_7 = true;
+    assign(matching, units, stored);
 }
 
 /// A range may span headings that format 7 did not know. The known section stands for all of it, so the rest is withheld.
-fn assign(matching: &mut Matching<'_>, units: &[usize], known: Known) {
+fn assign(matching: &mut Matching<'_>, units: &[usize], stored: StoredSection) {
     let all = &matching.units.all;
     let runs = units.chunk_by(|a, b| all[*a].part == all[*b].part);
-    let runs = Vec::from_iter(runs.flat_map(|run| run.chunks(Place::UNITS_MAX)));
+    let runs = Vec::from_iter(runs.flat_map(|run| run.chunks(SectionLocation::UNITS_MAX)));
     for (number, run) in runs.into_iter().enumerate() {
-        let mut own = known.clone();
+        let mut own = stored.clone();
         if number > 0 {
-            let id = MemoryId::from_uuid(derived(&format!("withheld/{}/{number}", known.id)));
-            own = Known::gone(id, Place::default(), Some(Correction::Deleted));
-            own.is_earlier = true;
+            let id = derived_id(&format!("withheld/{}/{number}", stored.id));
+            own = StoredSection::gone(id, SectionLocation::default(), Some(Correction::Deleted));
+            own.is_of_format_7 = true;
         }
         own.place.units = matching.units.digests(run);
         matching.assign(run.to_vec(), own);

@@ -6,17 +6,17 @@ use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::{MemoryAttributes, Provenance};
 use waggle_domain::graph::memory::Memory;
-use waggle_domain::graph::section::{Place, Presence, page_of, unnamed_source};
+use waggle_domain::graph::section::{Presence, SectionLocation, page_of, unnamed_source};
 use waggle_domain::state::tables::typed::TenantRows;
+use waggle_formats::vault::document_path;
+use waggle_formats::vault::documents::Source;
+use waggle_formats::vault::documents::format_7::{Origin, digest};
 
-use super::Source;
-use super::known::Known;
-use crate::vault::document_path;
-use crate::vault::freeform::{Origin, digest};
+use crate::stored::StoredSection;
 
 /// Where a page without a source was imported from.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Folder {
+pub(crate) enum Folder {
     /// Before format 8: the digest of the folder and the path together.
     Earlier(String),
     /// The digests of its sections' places.
@@ -25,12 +25,12 @@ pub(super) enum Folder {
 
 impl Folder {
     /// What format 7 calls a file of this folder.
-    pub(super) fn note_of(folder: &str, path: &str) -> String {
+    pub(crate) fn note_of(folder: &str, path: &str) -> String {
         let packed = document_path(path).unwrap_or_else(|| path.to_owned());
         digest(&format!("{folder}/{packed}").to_lowercase())
     }
 
-    pub(super) fn is(&self, folder: &str, path: &str) -> bool {
+    pub(crate) fn is(&self, folder: &str, path: &str) -> bool {
         match self {
             Self::Earlier(note) => *note == Self::note_of(folder, path),
             Self::Placed { source, .. } => *source == unnamed_source(folder),
@@ -40,33 +40,33 @@ impl Folder {
 
 /// The live memories of a project that an import may take over. Only their IDs are kept.
 #[derive(Default)]
-pub(super) struct Survey {
+pub(crate) struct Survey {
     /// The sections without a source, by [`path_key`] and folder, with the path as it is spelled.
-    pub(super) unnamed: BTreeMap<String, BTreeMap<Folder, (String, Vec<MemoryId>)>>,
+    pub(crate) unnamed: BTreeMap<String, BTreeMap<Folder, (String, Vec<MemoryId>)>>,
     /// The source's own sections that arrived before format 8, and so have no row, by page.
-    pub(super) unindexed: BTreeMap<u64, Vec<MemoryId>>,
+    pub(crate) unindexed: BTreeMap<u64, Vec<MemoryId>>,
     /// The parts of files that were imported as notes, by [`Folder::note_of`].
-    pub(super) whole_notes: BTreeMap<String, Vec<MemoryId>>,
+    pub(crate) whole_notes: BTreeMap<String, Vec<MemoryId>>,
     /// The pages of other sources with a name.
-    pub(super) named_pages: BTreeSet<u64>,
+    pub(crate) named_pages: BTreeSet<u64>,
     /// When the oldest of `unnamed` was imported.
-    pub(super) oldest: Option<Millis>,
+    pub(crate) oldest: Option<Millis>,
 }
 
 /// A path as its sections store it, in lower case.
-pub(super) fn path_key(path: &str) -> String {
+pub(crate) fn path_key(path: &str) -> String {
     let attributes = MemoryAttributes::default().of_document(path);
     attributes.document().unwrap_or_default().to_lowercase()
 }
 
 /// What an import before format 8 noted beside a memory, while its file still has it.
-pub(super) fn origin_of(memory: &Memory) -> Option<Origin> {
+pub(crate) fn origin_of(memory: &Memory) -> Option<Origin> {
     let origin: Origin = serde_json::from_str(&memory.metadata).ok()?;
     Some(origin).filter(|origin| !origin.revision.is_empty())
 }
 
 impl Survey {
-    pub(super) fn of(rows: TenantRows<'_>, source: &Source) -> Self {
+    pub(crate) fn of(rows: TenantRows<'_>, source: &Source) -> Self {
         let project = source.project_key();
         let own = source.digest();
         let mut survey = Self::default();
@@ -89,12 +89,12 @@ impl Survey {
 
     fn add(&mut self, memory: &Memory, own: u64) {
         let attributes = memory.attributes();
-        let folder = match (Place::of(memory), origin_of(memory)) {
+        let folder = match (SectionLocation::of(memory), origin_of(memory)) {
             (Some(place), _) if place.source == own => {
                 return self.unindexed.entry(place.page).or_default().push(memory.id);
             }
             (Some(_), _) if attributes.source().is_some() => return,
-            (Some(Place { source, page, .. }), _) => Folder::Placed { source, page },
+            (Some(SectionLocation { source, page, .. }), _) => Folder::Placed { source, page },
             (None, Some(origin)) if attributes.is_document() => Folder::Earlier(origin.note),
             // A file's rules stay rules, even if it also becomes a page.
             (None, Some(origin)) if !attributes.has(Provenance::Imported) => {
@@ -189,7 +189,7 @@ impl Inventory {
 pub fn corrected_pages(rows: TenantRows<'_>, source: &Source, now: Millis) -> BTreeSet<u64> {
     let mut pages = BTreeSet::new();
     for (key, row) in rows.sections(&source.project_key(), Some(source.digest()), None) {
-        if Known::of_row(rows, key, &row, now).is_some_and(|known| known.has_correction_to_keep()) {
+        if StoredSection::of_row(rows, key, &row, now).is_some_and(|stored| stored.has_correction_to_keep()) {
             pages.insert(key.page);
         }
     }

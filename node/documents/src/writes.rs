@@ -11,19 +11,19 @@ use waggle_domain::base::statement::{Fingerprint, Statement};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::{MemoryAttributes, facts, tags};
 use waggle_domain::graph::memory::{Memory, VectorDraft};
-use waggle_domain::graph::section::{Place, Presence, SectionKey, SectionRow, wording_of};
+use waggle_domain::graph::section::{Presence, SectionKey, SectionLocation, SectionRow, wording_of};
 use waggle_domain::state::command::{NewEvidence, NewMemory, Remember, UpdateMemory};
 use waggle_domain::state::sections::{ChangeSections, Revision};
+use waggle_formats::vault::documents::units::text_digest;
+use waggle_formats::vault::documents::{Page, derived_id};
 use waggle_language::deleted::generations;
 use waggle_language::extract::RULES_VERSION;
 use waggle_language::read::{StatementInput, read_statement};
 
-use super::import::{Import, Notice, NoticeKind, PagePlan, PageReport};
-use super::known::{Correction, Known, withdrawal};
-use super::matching::{Matching, Slot};
-use super::page::Page;
-use super::units::essence;
-use crate::waggle::fields::derived;
+use crate::import::Import;
+use crate::matching::{Matching, Slot};
+use crate::report::{Notice, NoticeKind, PagePlan, PageReport};
+use crate::stored::{Correction, StoredSection, removal_by_person};
 
 /// A command is closed once it has this many changes.
 const CHANGES_ENOUGH: usize = 200;
@@ -40,7 +40,7 @@ pub fn as_section(statement: Statement) -> Statement {
     }
 }
 
-pub(super) fn read_section(import: &Import<'_>, page: &Page, label: &str, content: &str) -> Statement {
+pub(crate) fn read_section(import: &Import<'_>, page: &Page, label: &str, content: &str) -> Statement {
     as_section(read_statement(&StatementInput {
         label,
         content,
@@ -81,7 +81,7 @@ pub fn removals(tenant: &TenantId, project: &str, sections: &[MemoryId]) -> Vec<
 struct Section {
     label: String,
     content: String,
-    place: Place,
+    place: SectionLocation,
 }
 
 struct Writer<'w, 'a> {
@@ -99,32 +99,32 @@ struct Writer<'w, 'a> {
     report: PageReport,
 }
 
-pub(super) fn plan(
+pub(crate) fn plan(
     import: &mut Import<'_>,
     page: &Page,
     matching: &Matching<'_>,
     whole_notes: &[Memory],
     report: PageReport,
 ) -> PagePlan {
-    let known_of = |slot: &Slot| matching.known.get(slot.known?);
+    let stored_of = |slot: &Slot| matching.stored.get(slot.stored?);
     let is_same = |slot: &Slot| {
-        let Some(known) = known_of(slot) else { return false };
-        let stored = &known.place.units;
+        let Some(stored) = stored_of(slot) else { return false };
+        let imported = &stored.place.units;
         let present = matching.units.digests(&slot.units);
         // A new redaction rule is no change of the file, so it ends no correction.
         let is_only_masked = || {
-            let is_in_file = page.unmasked.windows(stored.len().max(1)).any(|run| run == stored);
+            let is_in_file = page.unmasked.windows(imported.len().max(1)).any(|run| run == imported);
             is_in_file
                 && present
                     .iter()
-                    .all(|unit| stored.contains(unit) || !page.unmasked.contains(unit))
+                    .all(|unit| imported.contains(unit) || !page.unmasked.contains(unit))
         };
-        *stored == present || (known.correction.is_some() && is_only_masked())
+        *imported == present || (stored.correction.is_some() && is_only_masked())
     };
-    let dropped = Vec::from_iter(matching.unsettled().into_iter().map(|index| &matching.known[index]));
-    let has_changed = !matching.slots.iter().all(is_same) || dropped.iter().any(|known| !known.is_outgrown());
-    let with_memory = matching.known.iter().filter(|known| known.memory.is_some());
-    let stored_date = with_memory.filter_map(|known| known.place.date).max();
+    let dropped = Vec::from_iter(matching.unsettled().into_iter().map(|index| &matching.stored[index]));
+    let has_changed = !matching.slots.iter().all(is_same) || dropped.iter().any(|stored| !stored.is_rewritten());
+    let with_memory = matching.stored.iter().filter(|stored| stored.memory.is_some());
+    let stored_date = with_memory.filter_map(|stored| stored.place.date).max();
     // Git also dates a page anew that was only moved or checked out again.
     let date = if page.states_date || has_changed {
         page.date.or(stored_date)
@@ -132,30 +132,30 @@ pub(super) fn plan(
         stored_date.or(page.date)
     };
     let stays_dated = |slot: &Slot| {
-        let known = known_of(slot).filter(|known| known.memory.is_some() && known.place.date >= date);
-        known.is_some() && is_same(slot)
+        let stored = stored_of(slot).filter(|stored| stored.memory.is_some() && stored.place.date >= date);
+        stored.is_some() && is_same(slot)
     };
 
     let mut writer = Writer::new(import, page, date, report);
     writer.has_date = !matching.slots.iter().all(is_same) || matching.slots.iter().any(stays_dated);
     for (slot, position) in matching.slots.iter().zip(matching.positions()) {
         let mut section = writer.section(matching, slot, position);
-        match known_of(slot) {
+        match stored_of(slot) {
             None => _ = writer.store(section, false),
-            Some(known) if is_same(slot) => writer.keep(known, section),
-            Some(known) => {
-                let is_replaced = known.place.units.iter().any(|digest| !matching.has(*digest));
-                let is_later = date > stored_date && !known.is_earlier;
-                if is_replaced && !is_later && !(known.is_earlier && known.is_plain()) {
+            Some(stored) if is_same(slot) => writer.keep(stored, section),
+            Some(stored) => {
+                let is_replaced = stored.place.units.iter().any(|digest| !matching.has(*digest));
+                let is_later = date > stored_date && !stored.is_of_format_7;
+                if is_replaced && !is_later && !(stored.is_of_format_7 && stored.is_plain()) {
                     section.place.revised_at = Some(writer.import.now);
                 }
-                writer.replace(known, section);
+                writer.replace(stored, section);
             }
         }
         writer.close_if_full();
     }
-    for known in dropped {
-        writer.drop_section(known);
+    for stored in dropped {
+        writer.drop_section(stored);
         writer.close_if_full();
     }
     for note in whole_notes {
@@ -215,7 +215,7 @@ impl<'w, 'a> Writer<'w, 'a> {
         let content = units.content(&slot.units);
         let times = [self.page.valid_from, self.page.valid_to].map(|at| at.map(|at| at.0));
         let fields = serde_json::json!([self.tags, times]).to_string();
-        let place = Place {
+        let place = SectionLocation {
             source: self.import.source.digest(),
             page: self.import.source.page_of(&self.page.file),
             position,
@@ -230,7 +230,7 @@ impl<'w, 'a> Writer<'w, 'a> {
         Section { label, content, place }
     }
 
-    fn attributes(&self, place: &Place) -> Vec<String> {
+    fn attributes(&self, place: &SectionLocation) -> Vec<String> {
         let attributes = MemoryAttributes::default()
             .of_document(&self.page.path)
             .in_source(&self.import.source.name)
@@ -244,7 +244,10 @@ impl<'w, 'a> Writer<'w, 'a> {
         let id = match self.new_id(&section.place) {
             Ok(id) => id,
             Err(withdrawn) => {
-                self.keep_row(&Known::gone(withdrawn, Place::default(), None), section.place);
+                self.keep_row(
+                    &StoredSection::gone(withdrawn, SectionLocation::default(), None),
+                    section.place,
+                );
                 self.report
                     .notices
                     .push(Notice::new(NoticeKind::Withheld, Some(withdrawn)));
@@ -289,18 +292,18 @@ impl<'w, 'a> Writer<'w, 'a> {
     }
 
     /// Every site derives the same ID for the same text. The error is an ID that somebody has withdrawn.
-    fn new_id(&mut self, place: &Place) -> Result<MemoryId, MemoryId> {
+    fn new_id(&mut self, place: &SectionLocation) -> Result<MemoryId, MemoryId> {
         let rows = self.import.rows;
-        let units = Vec::from_iter(place.units.iter().map(|digest| essence(*digest)));
+        let units = Vec::from_iter(place.units.iter().map(|digest| text_digest(*digest)));
         let name = serde_json::json!([self.import.project, place.source, place.page, place.heading, units]);
-        let first = MemoryId::from_uuid(derived(&format!("section/{name}")));
+        let first = derived_id(&format!("section/{name}"));
         for id in generations(first) {
             let is_free = rows.resolved(id).is_none() && rows.tombstone(rows.follow(id)).is_none();
             if is_free && self.used.insert(id) {
                 return Ok(id);
             }
             let has_row = || self.import.source_rows().iter().any(|(key, _)| key.memory == id);
-            if !is_free && withdrawal(rows, id).is_some() && !has_row() && self.used.insert(id) {
+            if !is_free && removal_by_person(rows, id).is_some() && !has_row() && self.used.insert(id) {
                 return Err(id);
             }
         }
@@ -308,49 +311,50 @@ impl<'w, 'a> Writer<'w, 'a> {
         Ok(MemoryId::from_bytes(derived_uuid(self.import.now, &parts)))
     }
 
-    /// The file has the text that it had.
-    fn keep(&mut self, known: &Known, mut section: Section) {
-        let Some(memory) = &known.memory else {
-            if known.correction != Some(Correction::Merged) {
-                self.notice(NoticeKind::Withheld, known.id, None, None);
+    /// The file still has the text that was imported, so a correction of the section stays. Only the section's place and fields may have
+    /// changed.
+    fn keep(&mut self, stored: &StoredSection, mut section: Section) {
+        let Some(memory) = &stored.memory else {
+            if stored.correction != Some(Correction::Merged) {
+                self.notice(NoticeKind::Withheld, stored.id, None, None);
             }
-            return self.keep_row(known, section.place);
+            return self.keep_row(stored, section.place);
         };
-        section.place.revised_at = known.place.revised_at;
+        section.place.revised_at = stored.place.revised_at;
         // One section has the page's date, and none has a later one.
         if std::mem::replace(&mut self.has_date, true) {
-            section.place.date = known.place.date.min(self.date);
+            section.place.date = stored.place.date.min(self.date);
         }
-        self.revise(known, memory, section, known.correction.is_none());
+        self.revise(stored, memory, section, stored.correction.is_none());
     }
 
     /// Moves the row of a section without a memory to where its text is now.
-    fn keep_row(&mut self, known: &Known, place: Place) {
-        let key = SectionKey::new(&self.import.project, place.source, place.page, known.id);
-        let has_tombstone = self.import.rows.tombstone(self.import.rows.follow(known.id)).is_some();
+    fn keep_row(&mut self, stored: &StoredSection, place: SectionLocation) {
+        let key = SectionKey::new(&self.import.project, place.source, place.page, stored.id);
+        let has_tombstone = self.import.rows.tombstone(self.import.rows.follow(stored.id)).is_some();
         let row = SectionRow {
             // The rest matters only with a memory, and would make the row change in vain.
-            place: Place {
-                wording: known.place.wording,
-                fields: known.place.fields,
-                date: known.place.date,
-                revised_at: known.place.revised_at,
-                expires_at: known.place.expires_at,
+            place: SectionLocation {
+                wording: stored.place.wording,
+                fields: stored.place.fields,
+                date: stored.place.date,
+                revised_at: stored.place.revised_at,
+                expires_at: stored.place.expires_at,
                 ..place
             },
             is_named: self.import.source.is_named(),
-            presence: if has_tombstone || known.correction == Some(Correction::Merged) {
+            presence: if has_tombstone || stored.correction == Some(Correction::Merged) {
                 Presence::Gone
             } else {
                 Presence::Withheld
             },
         };
         let wanted = (key, row);
-        if known.row.as_ref() == Some(&wanted) {
+        if stored.row.as_ref() == Some(&wanted) {
             return;
         }
         // Another source keeps its own row, for its own imports.
-        if let Some((old, _)) = known
+        if let Some((old, _)) = stored
             .row
             .as_ref()
             .filter(|(old, _)| *old != key && old.source == key.source)
@@ -361,26 +365,26 @@ impl<'w, 'a> Writer<'w, 'a> {
     }
 
     /// Writes what differs of a section's place and fields, and with `takes_text` of its words.
-    fn revise(&mut self, known: &Known, memory: &Memory, mut section: Section, takes_text: bool) {
+    fn revise(&mut self, stored: &StoredSection, memory: &Memory, mut section: Section, takes_text: bool) {
         let mut update = update_of(self.import, memory);
         let mut all = facts::without(&memory.tags);
         all.retain(|tag| !tags::is_of_document(tag));
-        if known.correction == Some(Correction::Ended) {
-            section.place.fields = known.place.fields;
-            section.place.expires_at = known.place.expires_at;
-        } else if section.place.fields != known.place.fields {
+        if stored.correction == Some(Correction::Ended) {
+            section.place.fields = stored.place.fields;
+            section.place.expires_at = stored.place.expires_at;
+        } else if section.place.fields != stored.place.fields {
             // Somebody may have added tags, which the first import in this format cannot tell from the file's.
-            if !known.is_earlier {
+            if !stored.is_of_format_7 {
                 all = tags::partition(&all).1.into_iter().map(str::to_owned).collect();
             }
             all.extend(self.tags.iter().cloned());
             update.valid_from = self.page.valid_from;
-            if section.place.expires_at != known.place.expires_at {
+            if section.place.expires_at != stored.place.expires_at {
                 update.valid_to = Some(section.place.expires_at.unwrap_or(UpdateMemory::NO_END));
             }
         }
         if !takes_text {
-            section.place.wording = known.place.wording;
+            section.place.wording = stored.place.wording;
         }
         all.extend(self.attributes(&section.place));
         all.sort();
@@ -388,17 +392,17 @@ impl<'w, 'a> Writer<'w, 'a> {
 
         let is_reworded = takes_text && (&memory.label, &memory.content) != (&section.label, &section.content);
         let joins_source = self.import.source.is_named() && memory.attributes().source().is_none();
-        if known.trashed_in.is_some() {
-            self.next.returned.push(known.id);
+        if stored.trashed_in.is_some() {
+            self.next.returned.push(stored.id);
             self.report.returned += 1;
         }
         if !is_reworded && all == facts::without(&memory.tags) {
             // It may have come from a peer before this site kept rows.
-            let lacking = SectionRow::of(memory).filter(|_| known.row.is_none());
+            let lacking = SectionRow::of(memory).filter(|_| stored.row.is_none());
             return self.next.rows.extend(lacking.map(|(key, row)| (key, Some(row))));
         }
         update.tags = Some(all);
-        update.metadata = known.is_earlier.then(String::new);
+        update.metadata = stored.is_of_format_7.then(String::new);
         let evidence = (is_reworded || joins_source).then(|| section.content.clone());
         if is_reworded {
             update.statement = Some(read_section(self.import, self.page, &section.label, &section.content));

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use waggle_documents::{Import, Inventory, MovedSection, PagePlan, PageReport, as_section, removals};
 use waggle_domain::apply::apply;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, PairId, Principal, TenantId};
@@ -12,7 +13,7 @@ use waggle_domain::base::time::{Millis, Stamp};
 use waggle_domain::governance::erasure::{Erasure, Step, Target};
 use waggle_domain::graph::attributes::{facts, tags};
 use waggle_domain::graph::memory::{Memory, State, VectorDraft};
-use waggle_domain::graph::section::Place;
+use waggle_domain::graph::section::SectionLocation;
 use waggle_domain::query::invariant;
 use waggle_domain::state::command::{
     Command, Entry, NewEvidence, NewMemory, Remember, ResolveConflict, StoreLink, UpdateMemory,
@@ -21,16 +22,21 @@ use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::model::Model;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::graph::Graph;
-use waggle_formats::vault::documents::{
-    Departure, Import, Inventory, Page, PagePlan, PageReport, Source, as_section, removals,
-};
+use waggle_formats::vault::documents::{Page, Source};
 use waggle_formats::vault::{ArchiveLimits, Change, Importer, NoteOptions, read_json};
 use waggle_language::extract::RULES_VERSION;
 use waggle_language::read::{StatementInput, read_statement};
 
-use crate::pages_support::{NOW, author, tenant};
-
+pub(super) const NOW: Millis = Millis(1_772_323_200_000);
 const PROJECT: &str = "handbook";
+
+fn tenant() -> TenantId {
+    "acme".parse().unwrap()
+}
+
+fn author() -> Principal {
+    Principal("key:k1".to_owned())
+}
 
 pub(super) struct Shard {
     pub(super) source: Source,
@@ -170,7 +176,7 @@ impl Shard {
         reports
     }
 
-    fn plan(&self, pages: &[Page], missing: &BTreeSet<u64>, moved: BTreeSet<Departure>) -> Vec<PagePlan> {
+    fn plan(&self, pages: &[Page], missing: &BTreeSet<u64>, moved: BTreeSet<MovedSection>) -> Vec<PagePlan> {
         let importer = author();
         let mut import = Import::new(self.rows(), &self.source, &importer, self.now());
         import.missing.clone_from(missing);
@@ -186,7 +192,7 @@ impl Shard {
         all.retain(|memory| memory.state_at(self.now()) != State::Closed);
         all.sort_by_key(|memory| {
             let path = memory.attributes().document().map(str::to_owned);
-            (path, Place::of(memory).map(|place| place.position))
+            (path, SectionLocation::of(memory).map(|place| place.position))
         });
         all
     }

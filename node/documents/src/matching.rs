@@ -1,10 +1,15 @@
-//! Decides which units of a page make a section, and which stored section each of those is.
+//! Decides which units of a file make a section, and which stored section each of those continues.
+//!
+//! Every unit starts out free. The steps of [`Import::plan`](crate::Import::plan) then either withhold a unit, or put it into a slot,
+//! which is one section of the file as it is now. A slot without a stored section is new. A stored section without a slot has been
+//! dropped by the file.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::known::{Correction, Known};
-use super::units::{Units, essence, spellings};
+use waggle_formats::vault::documents::units::{Units, spellings, text_digest};
+
+use crate::stored::{Correction, StoredSection};
 
 /// The distance between the positions of a new page's sections.
 const POSITION_GAP: u64 = 1 << 32;
@@ -12,10 +17,10 @@ const POSITION_GAP: u64 = 1 << 32;
 const COMPARED_MAX: usize = 2_500;
 
 /// A section of the page as it is now.
-pub(super) struct Slot {
-    pub(super) units: Vec<usize>,
+pub(crate) struct Slot {
+    pub(crate) units: Vec<usize>,
     /// An index into the stored sections.
-    pub(super) known: Option<usize>,
+    pub(crate) stored: Option<usize>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -26,95 +31,103 @@ enum Use {
     Withheld,
 }
 
-pub(super) struct Matching<'a> {
-    pub(super) units: &'a Units,
-    pub(super) known: Vec<Known>,
-    pub(super) slots: Vec<Slot>,
+pub(crate) struct Matching<'a> {
+    pub(crate) units: &'a Units,
+    pub(crate) stored: Vec<StoredSection>,
+    pub(crate) slots: Vec<Slot>,
     /// The stored sections that have a slot, or need none.
     settled: BTreeSet<usize>,
     uses: Vec<Use>,
-    /// The units by their essence.
-    by_essence: BTreeMap<u64, Vec<usize>>,
+    /// The units by the digest of their text.
+    by_text: BTreeMap<u64, Vec<usize>>,
 }
 
 impl<'a> Matching<'a> {
-    pub(super) fn new(units: &'a Units) -> Self {
-        let mut by_essence = BTreeMap::<_, Vec<_>>::new();
+    pub(crate) fn new(units: &'a Units, stored: Vec<StoredSection>) -> Self {
+        let mut by_text = BTreeMap::<_, Vec<_>>::new();
         for (number, unit) in units.all.iter().enumerate() {
-            by_essence.entry(essence(unit.digest)).or_default().push(number);
+            by_text.entry(text_digest(unit.digest)).or_default().push(number);
         }
         Self {
             units,
-            known: Vec::new(),
+            stored,
             slots: Vec::new(),
             settled: BTreeSet::new(),
             uses: vec![Use::Free; units.all.len()],
-            by_essence,
+            by_text,
         }
     }
 
-    pub(super) fn is_free(&self, unit: usize) -> bool {
+    /// Whether every stored section is only a row, or there is none.
+    pub(crate) fn has_no_memories(&self) -> bool {
+        self.stored.iter().all(|stored| stored.memory.is_none())
+    }
+
+    pub(crate) fn is_free(&self, unit: usize) -> bool {
         self.uses.get(unit) == Some(&Use::Free)
     }
 
-    pub(super) fn free(&self) -> Vec<usize> {
+    pub(crate) fn free(&self) -> Vec<usize> {
         (0..self.uses.len()).filter(|unit| self.is_free(*unit)).collect()
     }
 
-    pub(super) fn distinct_units(&self) -> usize {
-        self.by_essence.len()
+    pub(crate) fn distinct_units(&self) -> usize {
+        self.by_text.len()
     }
 
     /// Whether the page has a unit with this text.
-    pub(super) fn has(&self, digest: u64) -> bool {
-        self.by_essence.contains_key(&essence(digest))
+    pub(crate) fn has(&self, digest: u64) -> bool {
+        self.by_text.contains_key(&text_digest(digest))
     }
 
-    /// The units with its words, whatever their emphasis, punctuation and case.
-    pub(super) fn alike(&self, digest: u64) -> impl Iterator<Item = usize> {
-        self.by_essence
+    /// The units that have the words of this digest, whatever their emphasis, punctuation and case.
+    pub(crate) fn alike(&self, digest: u64) -> impl Iterator<Item = usize> {
+        self.by_text
             .range(spellings(digest))
             .flat_map(|(_, units)| units)
             .copied()
     }
 
-    pub(super) fn unsettled(&self) -> Vec<usize> {
-        (0..self.known.len())
+    /// The indexes of the stored sections that have no slot yet.
+    pub(crate) fn unsettled(&self) -> Vec<usize> {
+        (0..self.stored.len())
             .filter(|index| !self.settled.contains(index))
             .collect()
     }
 
-    /// Gives these units to a section that is not among the known ones yet.
-    pub(super) fn assign(&mut self, units: Vec<usize>, known: Known) {
-        self.known.push(known);
-        self.take(units, Some(self.known.len() - 1));
+    /// Gives these units to a section that is not among the stored ones yet.
+    pub(crate) fn assign(&mut self, units: Vec<usize>, stored: StoredSection) {
+        self.stored.push(stored);
+        self.take(units, Some(self.stored.len() - 1));
     }
 
-    fn take(&mut self, units: Vec<usize>, known: Option<usize>) {
+    fn take(&mut self, units: Vec<usize>, stored: Option<usize>) {
         for unit in &units {
             self.uses[*unit] = Use::Taken;
         }
-        self.settled.extend(known);
-        self.slots.push(Slot { units, known });
+        self.settled.extend(stored);
+        self.slots.push(Slot { units, stored });
     }
 
-    /// Leaves each known section where the page still has its text, under its own heading if it can.
-    pub(super) fn anchor(&mut self) {
+    /// Gives each stored section the run of units that has exactly its imported text. A page can have the same text twice, so a run under
+    /// the section's own heading is tried first.
+    pub(crate) fn match_unchanged(&mut self) {
         let mut waiting = self.unsettled();
-        waiting.retain(|index| !self.known[*index].is_earlier);
-        // What was merged into its twin must not take the twin's place. Nor must what a peer has erased and stored clean.
+        waiting.retain(|index| !self.stored[*index].is_of_format_7);
+        // Two stored sections can have the same text: one was merged into its twin, or a peer erased one and stored a clean copy. The
+        // live one must get the text, so merged and erased sections choose last.
         waiting.sort_by_key(|index| {
-            let known = &self.known[*index];
+            let stored = &self.stored[*index];
             (
-                matches!(known.correction, Some(Correction::Merged | Correction::Erased)),
-                known.place.position,
-                known.id,
+                matches!(stored.correction, Some(Correction::Merged | Correction::Erased)),
+                stored.place.position,
+                stored.id,
             )
         });
         for needs_heading in [true, false] {
             let mut after = 0;
             for index in &waiting {
-                let place = &self.known[*index].place;
+                let place = &self.stored[*index].place;
                 let heading = Some(place.heading).filter(|_| needs_heading);
                 if !self.settled.contains(index)
                     && let Some(run) = self.find(&place.units, heading, after)
@@ -127,8 +140,8 @@ impl<'a> Matching<'a> {
     }
 
     /// Free units with these digests that follow each other, from `after` on if there are any.
-    pub(super) fn find(&self, digests: &[u64], heading: Option<u64>, after: usize) -> Option<Vec<usize>> {
-        let starts = self.by_essence.get(&essence(*digests.first()?))?;
+    pub(crate) fn find(&self, digests: &[u64], heading: Option<u64>, after: usize) -> Option<Vec<usize>> {
+        let starts = self.by_text.get(&text_digest(*digests.first()?))?;
         let (earlier, later) = starts.split_at(starts.partition_point(|start| *start < after));
         let all = &self.units.all;
         for start in later.iter().chain(earlier).copied() {
@@ -151,32 +164,32 @@ impl<'a> Matching<'a> {
     }
 
     /// A free unit for each of these digests whose words the page still has, in whatever order.
-    pub(super) fn remains_of(&self, digests: &[u64]) -> Vec<usize> {
+    pub(crate) fn remains_of(&self, digests: &[u64]) -> Vec<usize> {
         let mut found: Vec<usize> = Vec::new();
         for digest in digests {
             let equal = self.alike(*digest);
             let unused = equal.filter(|unit| self.is_free(*unit) && !found.contains(unit));
             // Of equal sentences, the one beside the last is meant.
             let last = found.last().copied().unwrap_or(0);
-            let differs = |unit: usize| essence(self.units.all[unit].digest) != essence(*digest);
+            let differs = |unit: usize| text_digest(self.units.all[unit].digest) != text_digest(*digest);
             found.extend(unused.min_by_key(|unit| (differs(*unit), unit.abs_diff(last + 1))));
         }
         found
     }
 
-    pub(super) fn withhold(&mut self, units: &[usize]) {
+    pub(crate) fn withhold(&mut self, units: &[usize]) {
         for unit in units {
             self.uses[*unit] = Use::Withheld;
         }
     }
 
-    /// Makes sections of the units that are left, and puts all in the page's order.
-    pub(super) fn pack(&mut self) {
-        // Otherwise a gap may be the new text of a section that nothing has matched yet.
-        let has_only_additions = self.unsettled().iter().all(|index| self.known[*index].is_outgrown());
+    /// Divides the free units into new slots, and sorts all slots into the file's order.
+    pub(crate) fn group_new_text(&mut self) {
+        // While a stored section is unmatched, a gap may be that section's new text, and must not be added to a neighbour.
+        let has_only_additions = self.unsettled().iter().all(|index| self.stored[*index].is_rewritten());
         let mut ends = BTreeMap::new();
         for (number, slot) in self.slots.iter().enumerate() {
-            if slot.known.is_some_and(|index| self.known[index].is_plain()) {
+            if slot.stored.is_some_and(|index| self.stored[index].is_plain()) {
                 ends.extend([slot.units[0], slot.units[slot.units.len() - 1]].map(|unit| (unit, number)));
             }
         }
@@ -195,7 +208,8 @@ impl<'a> Matching<'a> {
         self.slots.sort_by_key(|slot| slot.units[0]);
     }
 
-    /// Keeps a page from crumbling into short sections as it grows. `ends` has the slots by their first and last units.
+    /// Adds a short gap to the uncorrected section beside it, if the gap fits. Otherwise a growing page would crumble into short sections.
+    /// `ends` has the slots by their first and last units.
     fn join_neighbour(&mut self, gap: &[usize], ends: &BTreeMap<usize, usize>) -> bool {
         for neighbour in [gap[0].wrapping_sub(1), gap[gap.len() - 1] + 1] {
             let Some(slot) = ends.get(&neighbour).map(|number| &mut self.slots[*number]) else {
@@ -212,35 +226,37 @@ impl<'a> Matching<'a> {
         false
     }
 
-    /// Finds for each new section the stored one that it revises, among those that `may_pair`.
-    pub(super) fn pair(&mut self, may_pair: impl Fn(&Known) -> bool) {
-        let is_open = |index: &usize| !self.known[*index].is_outgrown() && may_pair(&self.known[*index]);
+    /// Finds for each new slot the stored section that it revises, among those that `may_pair`. Shared sentences decide first, and then the
+    /// position.
+    pub(crate) fn match_revised(&mut self, may_pair: impl Fn(&StoredSection) -> bool) {
+        let is_open = |index: &usize| !self.stored[*index].is_rewritten() && may_pair(&self.stored[*index]);
         let mut open = BTreeSet::from_iter(self.unsettled().into_iter().filter(is_open));
         self.pair_by_units(&open);
         self.pair_by_place(&open, true);
-        // Under another heading and in other words, nothing says that this is the text which somebody has withdrawn.
-        open.retain(|index| self.known[*index].memory.is_some());
+        // The last pass pairs text that has another heading and other words. That is too weak a reason to take the text for a section
+        // which somebody deleted or erased.
+        open.retain(|index| self.stored[*index].memory.is_some());
         self.pair_by_place(&open, false);
     }
 
     fn join(&mut self, slot: usize, index: usize) {
-        if self.slots[slot].known.is_none() && self.settled.insert(index) {
-            self.slots[slot].known = Some(index);
+        if self.slots[slot].stored.is_none() && self.settled.insert(index) {
+            self.slots[slot].stored = Some(index);
         }
     }
 
-    /// A sentence that several sections have says nothing about which is which.
+    /// Pairs each slot with the stored section of which it has most units. A sentence that several sections have does not count.
     fn pair_by_units(&mut self, open: &BTreeSet<usize>) {
         let mut holders = BTreeMap::<u64, BTreeSet<usize>>::new();
-        for (index, known) in self.known.iter().enumerate() {
-            for digest in &known.place.units {
-                holders.entry(essence(*digest)).or_default().insert(index);
+        for (index, stored) in self.stored.iter().enumerate() {
+            for digest in &stored.place.units {
+                holders.entry(text_digest(*digest)).or_default().insert(index);
             }
         }
         let mut shared = BTreeMap::<(usize, usize), usize>::new();
-        for (number, slot) in self.slots.iter().enumerate().filter(|(_, slot)| slot.known.is_none()) {
+        for (number, slot) in self.slots.iter().enumerate().filter(|(_, slot)| slot.stored.is_none()) {
             for digest in self.units.digests(&slot.units) {
-                let only = holders.get(&essence(digest)).filter(|all| all.len() == 1);
+                let only = holders.get(&text_digest(digest)).filter(|all| all.len() == 1);
                 if let Some(index) = only.and_then(BTreeSet::first).filter(|index| open.contains(index)) {
                     *shared.entry((number, *index)).or_default() += 1;
                 }
@@ -253,17 +269,18 @@ impl<'a> Matching<'a> {
         }
     }
 
-    /// Pairs sections that follow the same one: under an equal heading, or else under headings that have changed.
+    /// Pairs the slots and stored sections that follow the same matched section: under an equal heading, or else under a heading that has
+    /// changed.
     fn pair_by_place(&mut self, open: &BTreeSet<usize>, needs_heading: bool) {
-        let old_headings = BTreeSet::from_iter(self.known.iter().map(|known| known.place.heading));
+        let old_headings = BTreeSet::from_iter(self.stored.iter().map(|stored| stored.place.heading));
         let new_headings = BTreeSet::from_iter(self.units.headings.iter().copied());
         let mut groups = BTreeMap::<_, (Vec<usize>, Vec<usize>)>::new();
 
         let mut last = BTreeMap::new();
-        let mut by_position = Vec::from_iter(0..self.known.len());
-        by_position.sort_by_key(|index| self.known[*index].place.position);
+        let mut by_position = Vec::from_iter(0..self.stored.len());
+        by_position.sort_by_key(|index| self.stored[*index].place.position);
         for index in by_position {
-            let heading = self.known[index].place.heading;
+            let heading = self.stored[index].place.heading;
             let scope = Some(heading).filter(|_| needs_heading);
             if self.settled.contains(&index) {
                 last.insert(scope, index);
@@ -279,7 +296,7 @@ impl<'a> Matching<'a> {
         for (number, slot) in self.slots.iter().enumerate() {
             let heading = self.units.heading(slot.units[0]);
             let scope = Some(heading).filter(|_| needs_heading);
-            if let Some(index) = slot.known {
+            if let Some(index) = slot.stored {
                 last.insert(scope, index);
             } else if needs_heading || !old_headings.contains(&heading) {
                 groups
@@ -294,7 +311,7 @@ impl<'a> Matching<'a> {
         }
     }
 
-    /// Where their numbers differ, the words tell which belong together.
+    /// Pairs the stored sections and the slots of one gap, in their order if they are equally many, and otherwise by their shared words.
     fn pair_group(&mut self, olds: &[usize], news: &[usize]) {
         if olds.len() == news.len() || olds.len() * news.len() > COMPARED_MAX {
             for (index, slot) in olds.iter().zip(news) {
@@ -308,7 +325,7 @@ impl<'a> Matching<'a> {
         );
         let mut pairs = Vec::new();
         for index in olds {
-            let old = self.known[*index].memory.as_ref().map(|memory| words(&memory.content));
+            let old = self.stored[*index].memory.as_ref().map(|memory| words(&memory.content));
             for (slot, new) in news.iter().zip(&texts) {
                 let likeness = old
                     .as_ref()
@@ -323,12 +340,12 @@ impl<'a> Matching<'a> {
     }
 
     /// A position for each slot. As many as possible keep the one that they have.
-    pub(super) fn positions(&self) -> Vec<u64> {
-        let stored = |slot: &Slot| {
-            let known = self.known.get(slot.known?).filter(|known| !known.is_earlier)?;
-            Some(known.place.position)
+    pub(crate) fn positions(&self) -> Vec<u64> {
+        let position_of = |slot: &Slot| {
+            let stored = self.stored.get(slot.stored?).filter(|stored| !stored.is_of_format_7)?;
+            Some(stored.place.position)
         };
-        let kept = longest_ascent(&Vec::from_iter(self.slots.iter().map(stored)));
+        let kept = longest_ascent(&Vec::from_iter(self.slots.iter().map(position_of)));
         let mut all = Vec::new();
         for (number, position) in kept.into_iter().chain([(self.slots.len(), u64::MAX)]) {
             let start = all.last().copied().unwrap_or(0);
@@ -346,7 +363,7 @@ impl<'a> Matching<'a> {
 }
 
 /// The distinct words of a section's text, without its label.
-pub(super) fn words(content: &str) -> BTreeSet<String> {
+pub(crate) fn words(content: &str) -> BTreeSet<String> {
     let text = content.split_once('\n').map_or(content, |(_, text)| text);
     let all = text
         .split(|c: char| !c.is_alphanumeric())

@@ -5,16 +5,16 @@ use std::collections::BTreeSet;
 
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::graph::memory::{Erased, Memory};
+use waggle_formats::vault::documents::Page;
+use waggle_formats::vault::documents::format_7::{Section, divided, first_id};
+use waggle_formats::vault::documents::units::heading_of;
 
-use super::{add_earlier, assign_gone, digests_of, divided, imported_text, locate, name_of, squeezed};
-use crate::vault::document::Section;
-use crate::vault::documents::import::{Import, PageReport};
-use crate::vault::documents::inventory::{Folder, origin_of};
-use crate::vault::documents::known::withdrawal;
-use crate::vault::documents::matching::Matching;
-use crate::vault::documents::page::Page;
-use crate::vault::documents::units::heading_of;
-use crate::vault::freeform::first_id;
+use super::{add_earlier, assign_gone, digests_of, imported_text, locate, name_of, squeezed, survey, withdrawn};
+use crate::import::Import;
+use crate::inventory::{Folder, origin_of};
+use crate::matching::Matching;
+use crate::report::PageReport;
+use crate::stored::removal_by_person;
 
 const SEPARATOR: &str = " › ";
 /// The pages from which one page may have got text.
@@ -23,7 +23,7 @@ const RELATIVES_MAX: usize = 4;
 const FORMER_LABELS_MAX: usize = 256;
 
 /// A page without a source.
-pub(in crate::vault::documents) struct Candidate {
+pub(super) struct Candidate {
     path: String,
     folder: Folder,
     sections: Vec<MemoryId>,
@@ -43,7 +43,7 @@ fn text_of(content: &str) -> &str {
 
 fn candidates(import: &Import<'_>) -> Vec<Candidate> {
     let mut all = Vec::new();
-    for (folder, (path, sections)) in import.survey().unnamed.values().flatten() {
+    for (folder, (path, sections)) in survey(import).unnamed.values().flatten() {
         let memories = sections.iter().filter_map(|id| import.rows.memory(*id));
         let texts = memories.map(|memory| imported_text(import, &memory).unwrap_or(memory.content));
         all.push(Candidate {
@@ -59,7 +59,7 @@ fn candidates(import: &Import<'_>) -> Vec<Candidate> {
 /// The pages without a source that share units with this one, and how many, most first.
 fn relatives<'i>(import: &'i Import<'_>, matching: &Matching<'_>) -> Vec<(usize, &'i Candidate)> {
     let mut all = Vec::new();
-    for candidate in import.candidates.get_or_init(|| candidates(import)) {
+    for candidate in import.takeover.candidates.get_or_init(|| candidates(import)) {
         let shared = candidate
             .digests
             .iter()
@@ -75,12 +75,7 @@ fn relatives<'i>(import: &'i Import<'_>, matching: &Matching<'_>) -> Vec<(usize,
 }
 
 /// Takes over a page without a source whose file this folder has renamed.
-pub(in crate::vault::documents) fn take_over(
-    import: &Import<'_>,
-    page: &Page,
-    matching: &mut Matching<'_>,
-    report: &mut PageReport,
-) {
+pub(super) fn take_over(import: &Import<'_>, page: &Page, matching: &mut Matching<'_>, report: &mut PageReport) {
     if import.missing.is_empty() {
         return;
     }
@@ -96,7 +91,7 @@ pub(in crate::vault::documents) fn take_over(
         if is_missing && is_alike && old.sections.iter().all(|id| !import.claimed.contains(id)) {
             report.renamed_from = Some(key);
             return match old.folder {
-                Folder::Placed { source, page } => matching.known.extend(import.known_of(source, page)),
+                Folder::Placed { source, page } => matching.stored.extend(import.stored_sections(source, page)),
                 Folder::Earlier(_) => add_earlier(import, page, old.memories(import), matching),
             };
         }
@@ -104,12 +99,12 @@ pub(in crate::vault::documents) fn take_over(
 }
 
 /// Withholds the parts of a new page that were withdrawn under another label.
-pub(in crate::vault::documents) fn withhold(import: &Import<'_>, page: &Page, matching: &mut Matching<'_>) {
-    if import.survey().unnamed.is_empty() || import.withdrawn().by_hash.is_empty() {
+pub(super) fn withhold(import: &Import<'_>, page: &Page, matching: &mut Matching<'_>) {
+    if survey(import).unnamed.is_empty() || withdrawn(import).by_hash.is_empty() {
         return;
     }
-    let earlier = matching.known.iter().filter(|known| known.is_earlier);
-    let own = Vec::from_iter(earlier.filter_map(|known| known.memory.clone()));
+    let earlier = matching.stored.iter().filter(|stored| stored.is_of_format_7);
+    let own = Vec::from_iter(earlier.filter_map(|stored| stored.memory.clone()));
     let mut siblings = own.clone();
     // Without a source, another path is another page.
     if import.source.is_named() {
@@ -127,7 +122,7 @@ pub(in crate::vault::documents) fn withhold(import: &Import<'_>, page: &Page, ma
         let (label, text) = content.split_once('\n').unwrap_or_default();
         // Somebody may have deleted it because this page has it too.
         let is_stored = own.iter().any(|memory| memory.content.contains(text));
-        if !is_stored && matching.known.iter().all(|known| known.id != id) {
+        if !is_stored && matching.stored.iter().all(|stored| stored.id != id) {
             let units = locate(matching, text, heading_of(label));
             assign_gone(import, matching, &units, id);
         }
@@ -151,7 +146,7 @@ fn by_hash(import: &Import<'_>, parts: &[Section], siblings: &[Memory]) -> Vec<(
         for part in parts {
             for replaced in beginnings(&part.label) {
                 let [label, content] = [&part.label, &part.content].map(|text| text.replacen(replaced, start, 1));
-                if let Some(id) = import.withdrawn().by_hash.get(&Erased::hash_of(&label, &content)) {
+                if let Some(id) = withdrawn(import).by_hash.get(&Erased::hash_of(&label, &content)) {
                     found.push((*id, part.content.clone()));
                 }
             }
@@ -167,7 +162,7 @@ fn in_trash(import: &Import<'_>, page: &Page, siblings: &[Memory]) -> Vec<(Memor
     let mut found = Vec::new();
     for id in notes
         .iter()
-        .filter_map(|note| import.withdrawn().in_trash.get(note))
+        .filter_map(|note| withdrawn(import).in_trash.get(note))
         .flatten()
     {
         if let Some(memory) = import.rows.in_trash(|trash| trash.memory(*id))
@@ -191,7 +186,7 @@ fn by_number(import: &Import<'_>, parts: &[Section], own: &[Memory]) -> Vec<(Mem
         let path = beginnings(&part.label).next().unwrap_or_default();
         let name = name_of(&part.label.replacen(path, former, 1), part.number);
         let id = first_id(&import.project, &origin.note, &name);
-        if path != former && withdrawal(import.rows, id).is_some() {
+        if path != former && removal_by_person(import.rows, id).is_some() {
             found.push((id, part.content.clone()));
         }
     }

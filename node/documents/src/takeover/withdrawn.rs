@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use waggle_domain::base::id::MemoryId;
 
-use crate::vault::documents::import::Import;
-use crate::vault::documents::inventory::origin_of;
-use crate::vault::documents::known::{Correction, withdrawal};
+use crate::import::Import;
+use crate::inventory::origin_of;
+use crate::stored::{Correction, removal_by_person};
 
 const TOMBSTONES_AT_ONCE: usize = 1_024;
 
 #[derive(Default)]
-pub(in crate::vault::documents) struct Withdrawn {
+pub(super) struct Withdrawn {
     /// Of equal texts, the last that was erased, or else the last that was deleted.
     pub(super) by_hash: BTreeMap<[u8; 16], MemoryId>,
     /// Those that are still in the trash, by what format 7 calls their file.
@@ -19,10 +19,10 @@ pub(in crate::vault::documents) struct Withdrawn {
 }
 
 impl Withdrawn {
-    pub(in crate::vault::documents) fn of(import: &Import<'_>) -> Self {
+    pub(super) fn of(import: &Import<'_>) -> Self {
         let rows = import.rows;
         let rank = |id| {
-            let is_erased = withdrawal(rows, id) == Some(Correction::Erased);
+            let is_erased = removal_by_person(rows, id) == Some(Correction::Erased);
             (is_erased, rows.tombstone(id).map(|tombstone| tombstone.deleted_at))
         };
         let mut all = Self::default();
@@ -34,7 +34,7 @@ impl Withdrawn {
             for (id, tombstone) in page {
                 if let Some(erased) = tombstone.of
                     && erased.scope.project_key() == import.project
-                    && withdrawal(rows, id).is_some()
+                    && removal_by_person(rows, id).is_some()
                 {
                     let last = all.by_hash.entry(erased.content_hash).or_insert(id);
                     if rank(*last) < rank(id) {

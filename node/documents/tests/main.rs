@@ -1,5 +1,8 @@
 //! Documents: how a file is divided, and how its sections follow it.
 
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+mod example;
 mod histories;
 mod imports;
 mod reading;

@@ -1,12 +1,11 @@
 //! What an import does where a file and a person have both changed a section, and which date a page has.
 
+use waggle_documents::{NoticeKind, PageReport};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::Placement;
 use waggle_domain::query::sections::Written;
-use waggle_formats::vault::documents::{NoticeKind, PageReport};
 
-use super::shard::Shard;
-use crate::pages_support::NOW;
+use super::shard::{NOW, Shard};
 
 const OLD: &str = "# Days\nWe have 25 days.\n# Pets\nDogs are welcome.\n";
 const NEW: &str = "# Days\nWe have 28 days.\n# Pets\nDogs are welcome.\n";

@@ -1,0 +1,146 @@
+//! One import's view of a source, and the steps from a page to its plan.
+
+use std::cell::OnceCell;
+use std::collections::BTreeSet;
+
+use waggle_domain::base::id::{MemoryId, Principal, TenantId};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::removal::RemovalCause;
+use waggle_domain::graph::section::{SectionKey, SectionRow};
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_formats::vault::documents::units::Units;
+use waggle_formats::vault::documents::{Page, Source};
+
+use crate::matching::Matching;
+use crate::report::{MovedSection, PagePlan, PageReport};
+use crate::stored::{Correction, StoredSection};
+use crate::takeover::{self, Takeover};
+use crate::writes;
+
+/// One request's view of a source. It plans several pages against one state of the rows.
+///
+/// The rows must not be filtered by the importer's rights, because a plan must see every erasure.
+pub struct Import<'a> {
+    pub(crate) rows: TenantRows<'a>,
+    pub(crate) source: &'a Source,
+    pub(crate) project: String,
+    pub(crate) author: &'a Principal,
+    pub(crate) now: Millis,
+    /// The stored pages whose files the folder no longer has. A new page may be one of these under another name.
+    pub missing: BTreeSet<u64>,
+    /// Corrected sections whose text has moved to another file. The old page must not delete them. The new page adopts them, which keeps
+    /// the correction.
+    pub moved: BTreeSet<MovedSection>,
+    /// When the file was last changed. Without a source's name, an outdated copy of a file must not end a section that was imported since.
+    pub modified_at: Option<Millis>,
+    /// The stored sections that an earlier page of this import has taken, and that no other page may take too.
+    pub(crate) claimed: BTreeSet<MemoryId>,
+    /// The sections that a note had replaced, and whose files have changed in this import.
+    pub(crate) overruled: BTreeSet<MemoryId>,
+    /// These read much of the project, so they are loaded only when a page that has changed needs them.
+    source_rows: OnceCell<Vec<(SectionKey, SectionRow)>>,
+    pub(crate) erased_elsewhere: OnceCell<Vec<(SectionKey, SectionRow)>>,
+    pub(crate) takeover: takeover::Cache,
+}
+
+impl<'a> Import<'a> {
+    pub fn new(rows: TenantRows<'a>, source: &'a Source, author: &'a Principal, now: Millis) -> Self {
+        Self {
+            rows,
+            source,
+            project: source.project_key(),
+            author,
+            now,
+            missing: BTreeSet::new(),
+            moved: BTreeSet::new(),
+            modified_at: None,
+            claimed: BTreeSet::new(),
+            overruled: BTreeSet::new(),
+            source_rows: OnceCell::new(),
+            erased_elsewhere: OnceCell::new(),
+            takeover: takeover::Cache::default(),
+        }
+    }
+
+    pub(crate) fn tenant(&self) -> TenantId {
+        self.rows.tenant().clone()
+    }
+
+    pub(crate) fn source_rows(&self) -> &[(SectionKey, SectionRow)] {
+        self.source_rows
+            .get_or_init(|| self.rows.sections(&self.project, Some(self.source.digest()), None))
+    }
+
+    /// Compares one file with what is stored of it, in the four steps of the design note, and returns the commands that make them agree.
+    /// The error says why nothing of the page can be stored.
+    pub fn plan(&mut self, page: &Page) -> Result<PagePlan, String> {
+        let units = Units::of(page);
+        let key = self.source.page_of(&page.file);
+        let mut report = PageReport {
+            warnings: page.warnings.clone(),
+            ..PageReport::default()
+        };
+
+        // Load the stored sections. A page that has none may continue a page under another path, or an import without a source.
+        let mut sections = Matching::new(&units, self.stored_sections(self.source.digest(), key));
+        let takeover = Takeover::begin(self, page, &mut sections, &mut report)?;
+        self.follow_rename(&mut sections, &mut report);
+        takeover.follow_rename(self, page, &mut sections, &mut report);
+
+        // 1. A stored section stays where the file still has its text.
+        self.withhold_under_erased_headings(page, &mut sections, &mut report);
+        sections.match_unchanged();
+
+        // 2. The other text may have come from another page, or may have been erased.
+        if !sections.free().is_empty() {
+            self.add_erased_elsewhere(page, &mut sections);
+            self.follow_moved_sections(key, &mut sections, &mut report);
+            takeover.withhold_removed(self, page, &mut sections);
+            self.withhold_erased(&mut sections, &mut report);
+            // An earlier import may have stored a section around a withheld sentence. That section matches only now.
+            sections.match_unchanged();
+        }
+
+        // 3. What remains is new text, which is divided into sections.
+        sections.group_new_text();
+
+        // 4. Each of those may revise a stored section that is still unmatched. In a named source, an erased one is never revised.
+        let is_named = self.source.is_named();
+        sections.match_revised(|stored| !is_named || stored.correction != Some(Correction::Erased));
+
+        self.claimed.extend(sections.stored.iter().map(|stored| stored.id));
+        Ok(writes::plan(self, page, &sections, &takeover.whole_notes, report))
+    }
+
+    /// The stored sections of a page that the file is compared with.
+    ///
+    /// Sections in the trash normally stay there. But if the whole page went to the trash because its file was missing, and the file is
+    /// back, the page's last batch returns with its corrections. A section in [`Self::moved`] is left out, because its new page takes it.
+    pub(crate) fn stored_sections(&self, source: u64, page: u64) -> Vec<StoredSection> {
+        let mut all = Vec::new();
+        for (key, row) in self.rows.sections(&self.project, Some(source), Some(page)) {
+            all.extend(
+                StoredSection::of_row(self.rows, key, &row, self.now)
+                    .filter(|stored| !self.claimed.contains(&stored.id)),
+            );
+        }
+        // Somebody may have restored a part of the page, or the page's return was interrupted. Such sections do not count as having stayed.
+        let is_back = |id| {
+            self.rows
+                .removal(id)
+                .is_some_and(|removal| removal.cause == RemovalCause::Restored)
+        };
+        let has_stayed = all.iter().any(|stored| stored.is_live() && !is_back(stored.id));
+        let last_batch = all.iter().filter_map(|stored| stored.trashed_in).max();
+        let returns = self.source.is_named() && !has_stayed;
+        all.retain(|stored| {
+            !stored.has_correction_to_keep()
+                || !self.moved.contains(&MovedSection {
+                    page,
+                    section: stored.id,
+                })
+        });
+        all.retain(|stored| stored.trashed_in.is_none() || (returns && stored.trashed_in == last_batch));
+        all
+    }
+}

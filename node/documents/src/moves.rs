@@ -1,0 +1,109 @@
+//! Follows text that has left its page: a whole file that was renamed, and single sections that were moved to another file.
+
+use std::collections::BTreeSet;
+
+use waggle_formats::vault::documents::units::text_digest;
+
+use crate::import::Import;
+use crate::matching::Matching;
+use crate::report::{MovedSection, Notice, NoticeKind, PageReport};
+use crate::stored::{Correction, StoredSection};
+
+/// Under another heading, a shorter text may be in two pages by chance, like "None."
+const DISTINCT_BYTES_MIN: usize = 40;
+
+impl Import<'_> {
+    /// A file without live sections may be a missing file under a new name. It then continues that page's sections.
+    pub(crate) fn follow_rename(&self, matching: &mut Matching<'_>, report: &mut PageReport) {
+        if !matching.has_no_memories() {
+            return;
+        }
+        report.renamed_from = self.renamed_from(matching);
+        if let Some(old) = report.renamed_from {
+            matching.stored.extend(self.stored_sections(self.source.digest(), old));
+        }
+    }
+
+    /// The missing page that shares most units with this file, if those are at least half of each.
+    fn renamed_from(&self, matching: &Matching<'_>) -> Option<u64> {
+        if self.missing.is_empty() {
+            return None;
+        }
+        let mut best = None;
+        for rows in self.source_rows().chunk_by(|(a, _), (b, _)| a.page == b.page) {
+            let page = rows[0].0.page;
+            let digests = || rows.iter().flat_map(|(_, row)| &row.place.units);
+            if !self.missing.contains(&page) || !digests().any(|digest| matching.has(*digest)) {
+                continue;
+            }
+            let stored = self.stored_sections(self.source.digest(), page);
+            let current = stored.iter().filter(|stored| !stored.is_rewritten());
+            let old = BTreeSet::from_iter(
+                current
+                    .flat_map(|stored| &stored.place.units)
+                    .map(|digest| text_digest(*digest)),
+            );
+            let shared = old.iter().filter(|digest| matching.has(**digest)).count();
+            let size = old.len().max(matching.distinct_units());
+            if shared > 0 && 2 * shared >= size {
+                best = best.max(Some((1_000 * shared / size, page)));
+            }
+        }
+        best.map(|(_, page)| page)
+    }
+
+    /// Looks for sections of other pages whose whole text is now in this file.
+    ///
+    /// A plain section is not followed: its old page drops it, and this page stores its text anew. Three kinds are followed. A corrected or
+    /// pinned section in [`Import::moved`] is adopted with its correction. So is one whose own file is missing. The text of an erased
+    /// section is withheld.
+    ///
+    /// A section is adopted only if this file has all of its imported units, unchanged and in their order. So if the file's author has
+    /// moved and also changed a section, it counts as new text here. Its old page then trashes the section or revises it with other text,
+    /// and reports that the correction ended. If the old page's file is missing, the whole page goes to the trash without that notice.
+    pub(crate) fn follow_moved_sections(&self, page: u64, matching: &mut Matching<'_>, report: &mut PageReport) {
+        let own = BTreeSet::from_iter(matching.stored.iter().map(|stored| stored.id));
+        for (key, row) in self.source_rows().iter().chain(self.erased_elsewhere()) {
+            let is_missing = self.missing.contains(&key.page);
+            let is_here = row
+                .place
+                .units
+                .iter()
+                .all(|digest| matching.alike(*digest).next().is_some());
+            if key.page == page || !is_here || own.contains(&key.memory) {
+                continue;
+            }
+            let Some(stored) = StoredSection::of_row(self.rows, *key, row, self.now) else {
+                continue;
+            };
+            let is_distinct = |units: &[usize]| {
+                let bytes: usize = units.iter().map(|unit| matching.units.text(*unit).len()).sum();
+                bytes >= DISTINCT_BYTES_MIN
+                    || units
+                        .first()
+                        .is_some_and(|unit| matching.units.heading(*unit) == row.place.heading)
+            };
+            if self.moved.contains(&MovedSection::of(*key))
+                && stored.has_correction_to_keep()
+                && !self.claimed.contains(&stored.id)
+                && let Some(run) = matching.find(&row.place.units, None, 0)
+                && is_distinct(&run)
+            {
+                matching.assign(run, stored);
+                report.arrived.push(MovedSection::of(*key));
+            } else if stored.correction == Some(Correction::Erased) {
+                let units = matching.remains_of(&row.place.units);
+                if units.len() == row.place.units.len() && (is_missing || is_distinct(&units)) {
+                    matching.withhold(&units);
+                    report.notices.push(Notice::new(NoticeKind::Withheld, Some(stored.id)));
+                }
+            } else if is_missing
+                && !stored.is_plain()
+                && !self.claimed.contains(&stored.id)
+                && let Some(run) = matching.find(&row.place.units, None, 0)
+            {
+                matching.assign(run, stored);
+            }
+        }
+    }
+}
