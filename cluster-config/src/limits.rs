@@ -221,6 +221,9 @@ pub const TRANSCRIPT_BATCH_BYTES_MAX: usize = 8 * MIB;
 pub const APPEND_BYTES_MAX: usize = 4 * MIB;
 #[doc(hidden)]
 pub const AUDIT_PAGE_MAX: usize = 1_000;
+/// The user's words that an agent quotes in `request`.
+#[doc(hidden)]
+pub const QUOTE_BYTES_MAX: usize = 4_096;
 
 /// Bounds that an operator may change, proven to fit together. Part of [`crate::GatewayConfig`].
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -25,7 +25,7 @@ pub(crate) type Arguments = Map<String, Value>;
 pub(crate) fn fingerprint(operation: &str, fields: &[Field], arguments: &Arguments) -> u64 {
     let counts = |name: &str, value: &Value| {
         let field = fields.iter().find(|field| field.name == name);
-        !field.is_some_and(|field| field.positions_page || field.is_default(value))
+        !field.is_some_and(|field| field.positions_page || field.is_secret || field.is_default(value))
     };
     let mut counted: Vec<_> = arguments.iter().filter(|(name, value)| counts(name, value)).collect();
     counted.sort_by_key(|(name, _)| *name);

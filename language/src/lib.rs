@@ -20,3 +20,5 @@ pub mod standing;
 pub mod text;
 pub mod time_words;
 pub mod values;
+#[doc(hidden)]
+pub mod wording;

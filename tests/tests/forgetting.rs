@@ -2,6 +2,7 @@
 
 mod agents;
 mod readers;
+mod requests;
 mod rivals;
 
 use anyhow::{Context, Result};
@@ -69,6 +70,11 @@ async fn note(caller: &Caller, project: &str, content: &str) -> Result<String> {
 
 async fn forget(caller: &Caller, handle: &str) -> Result<String> {
     caller.agent("delete_node", json!({"node_id": handle})).await
+}
+
+async fn forget_as_asked(caller: &Caller, handle: &str, request: &str) -> Result<String> {
+    let arguments = json!({"node_id": handle, "reason": "asked_to_forget", "request": request});
+    caller.agent("delete_node", arguments).await
 }
 
 async fn search(caller: &Caller, project: &str, query: &str) -> Result<String> {

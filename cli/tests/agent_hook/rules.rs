@@ -100,7 +100,7 @@ fn a_successor_is_shown_the_old_rule_and_superseding_can_be_undone() {
     let old_handle = handle(&reply, "fathoms");
     let replaced = team.store("rule", new, json!({"supersedes": [old_handle]}));
     assert!(
-        replaced.contains("page restore") && !team.briefing().contains(old),
+        replaced.contains("Studio's Activity") && !team.briefing().contains(old),
         "{replaced}"
     );
     // An agent brings it back neither by accident nor unknowingly.

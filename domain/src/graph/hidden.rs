@@ -8,6 +8,7 @@ pub struct HiddenSpan {
     pub start: u32,
     pub end: u32,
     /// The span is hidden while this memory is gone, so it needs no change when the memory returns. Without one it always is.
+    /// It may also hold the ID of a deleted turn. A release before 0.7.0 then keeps the span hidden for good.
     pub memory: Option<MemoryId>,
 }
 

@@ -3,21 +3,12 @@
 use std::ops::Range;
 
 use super::undelete::returned;
-use crate::base::id::TurnId;
-use crate::base::time::Millis;
+use crate::base::id::{MemoryId, TurnId};
 use crate::graph::hidden::HiddenSpans;
 use crate::graph::removal::RemovalKey;
-use crate::graph::transcript::Turn;
 use crate::state::forget::Watches;
 use crate::state::recovery::RemovalRow;
 use crate::state::tables::typed::TenantRows;
-use crate::state::tables::{Row, TenantKey};
-
-/// The lowest ID of a turn that was recorded at this time.
-fn first_id(at: Millis) -> TenantKey {
-    let time = u128::from(at.0.max(0).unsigned_abs());
-    TenantKey::Turn(TurnId::from_bytes((time << 80).to_be_bytes()))
-}
 
 impl TenantRows<'_> {
     /// With the spans of memories that have returned.
@@ -29,15 +20,29 @@ impl TenantRows<'_> {
         }
     }
 
-    /// The ranges that are hidden now, in a text of this size.
+    /// The ranges that are hidden now, in a text of this size. A span ends when the memory or the turn that it names is back.
     #[doc(hidden)]
     pub fn hidden_ranges(&self, turn: TurnId, turn_bytes: usize) -> Vec<Range<usize>> {
+        let is_back = |id: MemoryId| {
+            returned(*self, id).is_some() || self.turn_without_body(TurnId::from_bytes(id.bytes())).is_some()
+        };
+        self.ranges_unless(turn, turn_bytes, &is_back)
+    }
+
+    /// For apply, which must decide as format 8 did. There, only a memory's return ends a span.
+    pub(crate) fn has_hidden_ranges_in_format_8(&self, turn: TurnId) -> bool {
+        !self
+            .ranges_unless(turn, 0, &|id| returned(*self, id).is_some())
+            .is_empty()
+    }
+
+    fn ranges_unless(&self, turn: TurnId, turn_bytes: usize, is_back: &dyn Fn(MemoryId) -> bool) -> Vec<Range<usize>> {
         let Some(stored) = self.hidden_spans(turn) else {
             return Vec::new();
         };
         let mut ranges = Vec::new();
         for span in stored.fitted(u32::try_from(turn_bytes).unwrap_or(u32::MAX)).spans {
-            if span.memory.is_none_or(|id| returned(*self, id).is_none()) {
+            if !span.memory.is_some_and(is_back) {
                 ranges.push(span.start as usize..span.end as usize);
             }
         }
@@ -50,24 +55,5 @@ impl TenantRows<'_> {
             Some(RemovalRow::Watches(watches)) => watches,
             _ => Watches::default(),
         }
-    }
-
-    /// The turns of all projects that this site recorded in a period. A compressed text is left empty.
-    #[doc(hidden)]
-    pub fn turns_recorded_in(&self, period: Range<Millis>, newest_first: bool, limit: usize) -> Vec<Turn> {
-        let from = first_id(period.start);
-        let to = first_id(period.end);
-        let rows = if newest_first {
-            self.range_back(from, to, limit)
-        } else {
-            self.range(from, to, limit)
-        };
-        let mut turns = Vec::new();
-        for (_, row) in rows {
-            if let Row::Turn(turn) = row {
-                turns.push(*turn);
-            }
-        }
-        turns
     }
 }

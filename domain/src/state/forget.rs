@@ -42,7 +42,7 @@ pub enum WatchChange {
     /// Adds the command's own batch.
     Deletion,
     PrivateNote(MemoryId),
-    /// A chat app has recorded the exchange that follows everything so far.
+    /// Only release 0.6.0 proposed this and the next. A chat app has recorded the exchange that follows everything so far.
     ChatRecorded,
     /// The request for this batch has been found, so it and the earlier ones are done.
     Joined(u64),
@@ -69,7 +69,7 @@ impl Watches {
 pub struct Watch {
     pub at: Millis,
     pub subject: Watched,
-    /// No chat has been recorded since.
+    /// No chat has been recorded since. Only release 0.6.0 reads this.
     pub awaits_chat: bool,
 }
 

@@ -31,6 +31,8 @@ pub(crate) struct Field {
     pub(crate) visibility: Visibility,
     pub(super) keeps_empty: bool,
     pub(super) positions_page: bool,
+    /// Nothing may be stored of it, not even as a part of the call's fingerprint.
+    pub(super) is_secret: bool,
     /// The complete schema, limits included.
     pub(crate) schema: Value,
 }
@@ -100,6 +102,7 @@ impl Field {
             },
             keeps_empty: is_set("x-keep-empty"),
             positions_page: is_set("x-page-position"),
+            is_secret: is_set("x-secret"),
             schema,
         }
     }

@@ -5,6 +5,7 @@ use uuid::Uuid;
 use waggle_config::limits::{NODES_MAX, TOKEN_BUDGET_DEFAULT};
 use waggle_domain::base::handle::Handle;
 
+use super::context::Context;
 use super::operation::Entry;
 use crate::arguments::Arguments;
 use crate::response::Fitted;
@@ -29,9 +30,9 @@ pub(crate) struct AgentTool {
 }
 
 pub(super) static DELETE_NODE: AgentTool = AgentTool {
-    description: "Forget a memory, or a turn with its exchange. Put further handles in also. If something has only changed, use \
+    description: "Delete a memory, or a turn with its exchange. Always give reason and request. If something has only changed, use \
                   store_node with supersedes.",
-    fields: &["node_id", "also"],
+    fields: &["node_id", "also", "reason", "request"],
     confirmation: Some(
         |fields| match fields["receipt"].is_null() && fields["report"].is_null() {
             true => "Deleted the turn. Memories that came from it stay: search again, and delete those too.".to_owned(),
@@ -101,6 +102,7 @@ pub(super) static STORE_NODE: AgentTool = AgentTool {
         "node_type",
         "supersedes",
         "project",
+        "request",
         "branch",
         "valid_from",
         "valid_to",
@@ -113,7 +115,7 @@ pub(super) static STORE_NODE: AgentTool = AgentTool {
 
 pub(super) static UPDATE_NODE: AgentTool = AgentTool {
     description: "Correct a memory's wording, or retire it with valid_to. An edit forgets nothing: for that, use delete_node.",
-    fields: &["node_id", "content", "label", "valid_to", "reason"],
+    fields: &["node_id", "content", "label", "valid_to", "reason", "request"],
     confirmation: Some(|fields| format!("Updated {}.", handle(&fields["id"]))),
 };
 
@@ -137,11 +139,11 @@ pub(super) fn add_defaults(entry: &Entry, arguments: &mut Arguments) {
 }
 
 /// Replaces the text of a write's result by what an agent can act on.
-pub(super) fn confirm(entry: &Entry, mut result: Fitted) -> Fitted {
+pub(super) fn confirm(cx: &Context<'_>, mut result: Fitted) -> Fitted {
     let fields = &result.structured;
     let list = |name: &str| fields[name].as_array().into_iter().flatten().take(CONFIRMED_MAX);
     let mut lines = Vec::from_iter(
-        entry
+        cx.entry
             .agent
             .and_then(|tool| tool.confirmation)
             .map(|first| first(fields)),
@@ -157,7 +159,10 @@ pub(super) fn confirm(entry: &Entry, mut result: Fitted) -> Fitted {
     let text = |line: &Value| line["text"].as_str().map(str::to_owned);
     lines.extend(list("superseded").map(|id| format!("It replaces {}.", handle(id))));
     if list("replaced").next().is_some() {
-        lines.push("The user can bring one back with `waggle page restore HANDLE`:".to_owned());
+        lines.push(format!(
+            "The user can bring one back in {}:",
+            cx.studio_page("Activity")
+        ));
         lines.extend(list("replaced").filter_map(text));
     }
     if let Some(old) = text(&fields["overwritten"]) {

@@ -95,6 +95,15 @@ pub(crate) struct Context<'a> {
 }
 
 impl Context<'_> {
+    /// A page of Studio by its title, with its link. A chat user has installed no command line.
+    pub(super) fn studio_page(&self, title: &str) -> String {
+        format!(
+            "Studio's {title} ({}/studio/#page={})",
+            self.base_url,
+            title.to_lowercase()
+        )
+    }
+
     /// Sends a request to the tenant's shard.
     pub(super) async fn send<R: TenantRpc>(&self, request: R) -> Result<R::Response, Fault> {
         self.app.cluster.call(self.caller, &self.call, request).await

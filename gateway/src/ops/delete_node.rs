@@ -2,6 +2,7 @@ use waggle_domain::base::format::FormatVersion;
 use wire::transcripts_request::{Action, Delete};
 
 use super::prelude::*;
+use super::quote::{self, Quote};
 use crate::route::Call;
 
 #[derive(Deserialize, JsonSchema)]
@@ -10,9 +11,23 @@ pub(super) struct DeleteNode {
     /// At /mcp/agent: further memories and turns
     #[schemars(extend("x-hidden" = true))]
     also: Option<List<Id, IDS_PER_CALL_MAX>>,
+    /// asked_to_forget if the user wants it unsaid or kept from others. wrong_or_outdated if it is only stale, false or a duplicate,
+    /// even if they say forget
+    #[schemars(extend("x-hidden" = true))]
+    reason: Option<Reason>,
+    /// The user's sentences that ask to forget it or say it, copied exactly, without other tasks. Never stored. Otherwise empty.
+    #[schemars(extend("x-hidden" = true, "x-secret" = true))]
+    request: Option<Quote>,
     /// Refuse if it changed since
     #[schemars(extend("x-rest-only" = true))]
     expected_version: Option<Version>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+enum Reason {
+    AskedToForget,
+    WrongOrOutdated,
 }
 
 output! {
@@ -42,7 +57,10 @@ impl Operation for DeleteNode {
             let what = "field 'also' is only for /mcp/agent; delete each memory with a call of its own";
             return Err(Fault::validation("also", what));
         }
+        let is_correction = self.reason == Some(Reason::WrongOrOutdated);
         let request = wire::DeleteMemoryRequest {
+            is_correction,
+            request: quote::text_of(cx, self.request)?.unwrap_or_default(),
             forgets,
             also: also.into_iter().map(Id::to_vec).collect(),
             context: None,
@@ -57,7 +75,7 @@ impl Operation for DeleteNode {
             reply => reply?,
         };
         let report = match &reply.forgotten {
-            Some(forgotten) => Box::pin(super::forgotten::report(cx, forgotten)).await,
+            Some(forgotten) => Box::pin(super::forgotten::report(cx, forgotten, is_correction)).await,
             None => Vec::new(),
         };
         Ok(Reply::from(DeletedNode {

@@ -161,7 +161,7 @@ async fn run(
         checked = validate(&entry.fields, surface, &arguments, walk.started)?;
         cx.walk = Some(walk);
     }
-    Box::pin(handles::resolve(&cx, &mut checked)).await?;
+    let skipped = Box::pin(handles::resolve(&cx, &mut checked)).await?;
     *named_id = id_named_by(&checked);
     let owner = app.cluster.shard_of_tenant(&caller.tenant);
     let index = match read_after {
@@ -179,6 +179,7 @@ async fn run(
     Box::pin(members::name_readers(&cx, &mut reply.answer)).await;
     reply.answer.warn(warning);
     reply.answer.warn(private);
+    reply.answer.warn(skipped);
     if entry.project_use == ProjectUse::Stores && surface != Surface::Rest {
         reply
             .answer
@@ -188,7 +189,7 @@ async fn run(
     let (link, counts_as_use) = (reply.answer.link.clone(), reply.answer.counts_as_use);
     let mut content = match (budget.and_then(|budget| usize::try_from(budget).ok()), surface) {
         (Some(tokens), Surface::Agent) => reply.answer.fit_lines(tokens),
-        (None, Surface::Agent) => agent::confirm(entry, reply.answer.complete()),
+        (None, Surface::Agent) => agent::confirm(&cx, reply.answer.complete()),
         (Some(tokens), _) if entry.is_paginated() => paginate(&cx, reply.answer, tokens),
         (Some(tokens), _) => reply.answer.fit(tokens, None),
         (None, Surface::Mcp) => reply.answer.fit(UNPAGED_TOKENS_MAX, None),

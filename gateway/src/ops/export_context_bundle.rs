@@ -1,5 +1,7 @@
 //! One text to paste. It is cut to the budget by whole items, so it never needs a link.
 
+use std::collections::BTreeMap;
+
 use waggle_domain::base::id::{MemoryId, TurnId};
 use waggle_formats::bundle::{Audience, BundleFormat, BundleRequest, WeakLinks, render};
 
@@ -136,8 +138,16 @@ impl Operation for ExportContextBundle {
             Form::Json => (BundleFormat::Json, "json"),
             Form::Both => (BundleFormat::Both, "both"),
         };
-        let turns = turns.into_iter().filter_map(|turn| turn.turn_id.try_into().ok());
-        let turns: Vec<TurnId> = turns.map(TurnId::from_bytes).collect();
+        // An export has a turn's hidden words too, so the bundle takes each text from the search.
+        let mut texts = BTreeMap::new();
+        let mut ids = Vec::new();
+        for turn in turns {
+            if let Ok(id) = turn.turn_id.try_into().map(TurnId::from_bytes) {
+                ids.push(id);
+                texts.insert(id, turn.text);
+            }
+        }
+        let turns = ids;
         let hits: Option<Vec<MemoryId>> = hits.map(|hits| {
             let ids = hits.into_iter().filter_map(|hit| hit.memory?.id.try_into().ok());
             ids.map(MemoryId::from_bytes).take(nodes_max + 1).collect()
@@ -159,7 +169,7 @@ impl Operation for ExportContextBundle {
         .await?;
         let (tenant, generated_at) = (cx.caller.tenant.clone(), cx.now);
         blocking(move || {
-            let graph = collect(&mut incoming, &turns)?;
+            let graph = collect(&mut incoming, &texts)?;
             let mut memories = hits.unwrap_or_else(|| best_connected(&graph, generated_at, nodes_max + 1));
             let has_more = has_unread || memories.len() > nodes_max;
             memories.truncate(nodes_max);

@@ -24,7 +24,7 @@ fn counted(count: u32, one: &str, several: &str) -> String {
     format!("{count} {}", if count == 1 { one } else { several })
 }
 
-fn summary(forgotten: &wire::Forgotten) -> String {
+fn summary(cx: &Context<'_>, forgotten: &wire::Forgotten) -> String {
     let mut deleted = Vec::new();
     if forgotten.memories > 0 {
         deleted.push(counted(forgotten.memories, "memory", "memories"));
@@ -34,9 +34,10 @@ fn summary(forgotten: &wire::Forgotten) -> String {
     }
     let mut sentences = vec![match forgotten.batch {
         _ if deleted.is_empty() => "It is gone already.".to_owned(),
-        Some(batch) => format!(
-            "In all, {} went to the trash; `waggle trash restore --batch {batch}` undoes that.",
-            deleted.join(" and ")
+        Some(_) => format!(
+            "In all, {} went to the trash. The user can undo that in {}.",
+            deleted.join(" and "),
+            cx.studio_page("Trash")
         ),
         None => "Where the trash is off, only what you named was deleted, and for good.".to_owned(),
     }];
@@ -56,7 +57,9 @@ async fn nearest(cx: &Context<'_>, texts: &[String]) -> Result<Vec<(Vec<u8>, Str
         let request = wire::QueryRequest {
             scope: Some(wire::Scope::default()),
             query: text.clone(),
-            max_nodes: NEAREST_MAX as u32,
+            only_deletable: true,
+            // Some hits may be left out as not deletable.
+            max_nodes: 2 * NEAREST_MAX as u32,
             excerpt_bytes: Some(LINE_BYTES),
             include_invalidated: true,
             compact: true,
@@ -104,8 +107,9 @@ fn add_list(report: &mut Vec<String>, heading: &str, mut lines: Vec<String>) {
     report.extend((more > 0).then(|| format!("({more} more; search to see them)")));
 }
 
-pub(super) async fn report(cx: &Context<'_>, forgotten: &wire::Forgotten) -> Vec<String> {
-    let mut report = vec![summary(forgotten)];
+/// After a correction nothing is secret, so the agent is asked neither to delete more nor to leave its exchange unrecorded.
+pub(super) async fn report(cx: &Context<'_>, forgotten: &wire::Forgotten, is_correction: bool) -> Vec<String> {
+    let mut report = vec![summary(cx, forgotten)];
     if related_lines::may_show(cx) {
         let hits = [forgotten.kept.as_slice(), &forgotten.reopened].concat();
         let names = &cx.names_of(&hits, &[&forgotten.kept_turns], &[]).await;
@@ -119,11 +123,14 @@ pub(super) async fn report(cx: &Context<'_>, forgotten: &wire::Forgotten) -> Vec
             "It had replaced these, which are current again:",
             of_memories(&forgotten.reopened),
         );
+        if is_correction {
+            return report;
+        }
         let mut kept = of_memories(&forgotten.kept);
         kept.extend(forgotten.kept_turns.iter().map(|turn| lines.turn(turn)));
         add_list(
             &mut report,
-            "These came from the same words, and stay unless you delete them:",
+            "These came from the same words or message, and stay unless you delete them:",
             kept,
         );
 
@@ -140,6 +147,8 @@ pub(super) async fn report(cx: &Context<'_>, forgotten: &wire::Forgotten) -> Vec
         }
         add_list(&mut report, NEAREST, others);
     }
-    report.extend([STORE_THE_REST, DO_NOT_RECORD].map(str::to_owned));
+    if !is_correction {
+        report.extend([STORE_THE_REST, DO_NOT_RECORD].map(str::to_owned));
+    }
     report
 }

@@ -62,6 +62,7 @@ mod page_order;
 pub(crate) mod people;
 mod prime_context;
 mod query_graph;
+mod quote;
 mod recall_items;
 mod related_lines;
 mod resolve_conflict;

@@ -1,4 +1,5 @@
 use serde::Serialize;
+use waggle_domain::base::handle::Handle;
 use waggle_domain::base::time::Millis;
 
 use super::prelude::*;
@@ -6,10 +7,11 @@ use crate::response::ListOf;
 
 /// The tolerated clock skew.
 const AHEAD_MAX: i64 = 5 * 60 * Millis::SECOND;
+/// Only a node of release 0.6.0 deletes an exchange.
 const NOT_KEPT: &str = "not_kept: it repeats what you have just deleted, so it went to the trash with that. If it is about \
                         something else, repeat this call to store it";
-const WORDS_HIDDEN: &str = "words_hidden: it repeats what you have just deleted or stored privately, so those words are \
-                            hidden. Search for them, and delete any memory that still has them";
+const WORDS_HIDDEN: &str =
+    "words_hidden: it repeats what you have just deleted or stored privately, so those words are hidden";
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct ObserveConversation {
@@ -99,6 +101,13 @@ impl Operation for ObserveConversation {
         );
         let mut warnings = Vec::from_iter((secrets > 0).then_some(warning));
         warnings.extend(stored.has_hidden_words.then(|| WORDS_HIDDEN.to_owned()));
+        if let Some(first) = stored.transcript_ids.first().filter(|_| stored.may_be_request) {
+            warnings.push(format!(
+                "may_repeat_deleted: it is stored, but resembles what you have just deleted. If it says what was to be forgotten, \
+                 call delete_node on {}. Otherwise do nothing",
+                Handle::of(first)
+            ));
+        }
         let mut reply = Reply::from(Observed {
             turn_id: id(&stored.pair_id),
             transcript_ids: ids(&stored.transcript_ids),

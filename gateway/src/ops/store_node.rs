@@ -4,14 +4,13 @@ use waggle_domain::graph::attributes::MemoryAttributes;
 
 use super::former_tags::FormerTags;
 use super::prelude::*;
+use super::quote::{self, KEEP_OUT, LACKS_REQUEST, Quote, WORDS_HIDDEN};
 use super::related_lines::{self, RelatedLine};
 
 const NOTHING_SUPERSEDED: &str =
     "nothing was superseded: those IDs are of this memory, of replaced ones, or of turns without a rule";
 const PLACEHOLDER: &str = "[REDACTED:";
 const MASKED: &str = "redacted: a part of the text, such as a credential, was masked before it was stored";
-const WORDS_HIDDEN: &str = "words_hidden: a conversation that more people read said the same, so those sentences are hidden \
-                            there. Search for them, and delete any shared memory that still has them";
 const BY_KEYWORDS: &str =
     "nearest_by_keywords: a vector was missing, so keywords were compared; search for what this may replace";
 const NOT_COMPARED: &str =
@@ -28,6 +27,9 @@ pub(super) struct StoreNode {
     tags: Tags,
     /// Ids it replaces
     supersedes: Option<List<Id, IDS_PER_CALL_MAX>>,
+    /// For a .personal or members-only note: the user's sentences that say it or ask for it, copied exactly, without other tasks
+    #[schemars(extend("x-hidden" = true, "x-secret" = true))]
+    request: Option<Quote>,
     /// Git branch of the work
     #[schemars(extend("x-hidden" = true))]
     branch: OptionalText<{ MemoryAttributes::PLACE_BYTES_MAX }>,
@@ -106,6 +108,7 @@ impl Operation for StoreNode {
         let (tags, attributes) = tags_with(tags, &attributes);
         let request = wire::StoreMemoryRequest {
             attributes,
+            request: quote::text_of(cx, self.request)?,
             lists_nearest: related_lines::may_show(cx),
             transcript: self.transcript.map(|text| text.0),
             supersedes: supersedes.into_iter().map(Id::to_vec).collect(),
@@ -135,12 +138,16 @@ impl Stored {
     /// Runs the hooks on a write, sends it, and describes the result.
     pub(super) async fn by(
         cx: &Context<'_>,
-        request: wire::StoreMemoryRequest,
+        mut request: wire::StoreMemoryRequest,
         former_tags: FormerTags,
     ) -> Result<Self, Fault> {
+        // A hook's pending write can be stored, so the quote joins the request only after the hooks.
+        let quote = request.request.take();
         let names_others = !request.supersedes.is_empty();
         let placeholders = request.content.matches(PLACEHOLDER).count();
-        let request = crate::hooks::pre_store(cx.app, cx.caller, &cx.call, request).await?;
+        let mut request = crate::hooks::pre_store(cx.app, cx.caller, &cx.call, request).await?;
+        let is_quoted = quote.as_ref().is_some_and(|quote| !quote.is_empty());
+        request.request = quote;
         let reply = cx.send(request).await?;
         if !reply.rivals.is_empty() {
             return Err(Box::pin(lost_race(cx, &reply.rivals)).await);
@@ -159,6 +166,8 @@ impl Stored {
             (names_others && reply.superseded.is_empty(), NOTHING_SUPERSEDED),
             (is_masked, MASKED),
             (reply.has_hidden_words, WORDS_HIDDEN),
+            (reply.lacks_request, LACKS_REQUEST),
+            (is_quoted, KEEP_OUT),
             (reply.is_nearest_by_keywords, BY_KEYWORDS),
             (reply.is_nearest_unknown, NOT_COMPARED),
         ]);

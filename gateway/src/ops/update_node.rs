@@ -4,6 +4,7 @@ use waggle_domain::state::import::check;
 
 use super::former_tags::FormerTags;
 use super::prelude::*;
+use super::quote::{self, KEEP_OUT, LACKS_REQUEST, Quote, WORDS_HIDDEN};
 use super::related_lines::{self, RelatedLine};
 use super::store_node::{Validity, not_blank};
 
@@ -22,6 +23,9 @@ pub(super) struct UpdateNode {
     expected_version: Option<Version>,
     /// Why; kept in its history
     reason: OptionalText<NOTE_BYTES_MAX>,
+    /// For a .personal or members-only note: the user's sentences that say it or ask for it, copied exactly, without other tasks
+    #[schemars(extend("x-hidden" = true, "x-secret" = true))]
+    request: Option<Quote>,
     /// Opaque data for programs; replaces all of it
     #[schemars(extend("x-rest-only" = true))]
     metadata: Option<Metadata>,
@@ -90,12 +94,21 @@ impl Operation for UpdateNode {
             note: self.reason.0,
             ..changes
         };
-        let request = crate::hooks::pre_store(cx.app, cx.caller, &cx.call, request).await?;
+        let quote = quote::text_of(cx, self.request)?;
+        let mut request = crate::hooks::pre_store(cx.app, cx.caller, &cx.call, request).await?;
+        let is_quoted = quote.as_ref().is_some_and(|quote| !quote.is_empty());
+        request.request = quote;
         let reply = cx.send(request).await?;
         let memory = reply.memory.unwrap_or_default();
+        let mut warnings = warnings([
+            (reply.has_hidden_words, WORDS_HIDDEN),
+            (reply.lacks_request, LACKS_REQUEST),
+            (is_quoted, KEEP_OUT),
+        ]);
+        warnings.extend(former_tags.warnings(&memory));
         Ok(Reply::from(Updated {
             readers: Readers::of_memory(&memory),
-            warnings: former_tags.warnings(&memory),
+            warnings,
             overwritten: Box::pin(related_lines::of(cx, reply.overwritten.as_slice()))
                 .await
                 .pop(),

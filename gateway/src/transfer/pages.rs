@@ -1,6 +1,7 @@
 //! Exports that need the whole graph at once, and always without secrets: the vault, the page, the
 //! bundle.
 
+use std::collections::BTreeMap;
 use std::io::{Read, Seek, Write};
 
 use serde_json::{Map, Value};
@@ -21,8 +22,8 @@ const BUNDLE_TOKENS: usize = waggle_config::limits::TOKEN_BUDGET_MAX;
 /// Memories of such a bundle.
 const BUNDLE_NODES: usize = 500;
 
-/// All records of an export at once; of the turns, which are most of the bytes, only these. Blocks.
-pub(crate) fn collect(incoming: &mut Incoming, turns: &[TurnId]) -> Result<Graph, Fault> {
+/// All records of an export at once; of the turns, which are most of the bytes, only these, each with the text given here. Blocks.
+pub(crate) fn collect(incoming: &mut Incoming, turns: &BTreeMap<TurnId, String>) -> Result<Graph, Fault> {
     let mut failed = None;
     let records = std::iter::from_fn(|| match incoming.next() {
         Ok(record) => record,
@@ -31,9 +32,11 @@ pub(crate) fn collect(incoming: &mut Incoming, turns: &[TurnId]) -> Result<Graph
             None
         }
     });
-    let records = records.filter(|record| match record {
-        Record::Turn(turn, _) => turns.contains(&turn.id),
-        _ => true,
+    let records = records.filter_map(|mut record| {
+        if let Record::Turn(turn, _) = &mut record {
+            turn.text = turns.get(&turn.id)?.clone();
+        }
+        Some(record)
     });
     let graph = Graph::collect(records);
     match failed {
@@ -56,7 +59,7 @@ pub(crate) fn best_connected(graph: &Graph, now: Millis, nodes_max: usize) -> Ve
 impl Writing<'_> {
     /// One page that works from disk.
     pub(super) fn write_html(&self, incoming: &mut Incoming, mut out: impl Write) -> Result<Written, Fault> {
-        let graph = collect(incoming, &[])?;
+        let graph = collect(incoming, &BTreeMap::new())?;
         let tenant: TenantId = self.tenant.parse().map_err(|_| Fault::internal())?;
         let options = PageOptions {
             tenant: &tenant,
@@ -81,7 +84,7 @@ impl Writing<'_> {
 
     /// The best connected memories of the scope as Markdown.
     pub(super) fn write_bundle(&self, incoming: &mut Incoming, mut out: impl Write) -> Result<Written, Fault> {
-        let graph = collect(incoming, &[])?;
+        let graph = collect(incoming, &BTreeMap::new())?;
         let tenant: TenantId = self.tenant.parse().map_err(|_| Fault::internal())?;
         let request = BundleRequest {
             tenant: &tenant,
@@ -113,7 +116,7 @@ impl Writing<'_> {
 
     /// A ZIP of Markdown files, or (inline) a JSON object from path to text.
     pub(super) fn write_vault(&self, incoming: &mut Incoming, mut out: impl Write) -> Result<Written, Fault> {
-        let graph = collect(incoming, &[])?;
+        let graph = collect(incoming, &BTreeMap::new())?;
         let tenant: TenantId = self.tenant.parse().map_err(|_| Fault::internal())?;
         let options = VaultOptions {
             tenant: &tenant,

@@ -1,6 +1,6 @@
 //! Compares a vault with as much of the graph as its files concern.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use waggle_domain::base::id::TenantId;
@@ -145,5 +145,5 @@ async fn graph_of(app: &App, caller: &Caller, call: &Call, project: &str) -> Res
         name: String::new(),
     };
     let mut incoming = export::read(app, caller, call, &description, None, call.deadline).await?;
-    blocking(move || collect(&mut incoming, &[])).await
+    blocking(move || collect(&mut incoming, &BTreeMap::new())).await
 }

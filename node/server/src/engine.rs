@@ -22,6 +22,7 @@ pub(crate) mod reranker;
 pub(crate) mod stalls;
 mod thread_safety;
 pub(crate) mod verifier;
+pub(crate) mod watches;
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
@@ -159,6 +160,7 @@ pub(crate) struct Engine {
     pub(crate) leaving: AtomicBool,
     /// What this release supports.
     pub(crate) formats: FormatRange,
+    pub(crate) watches: watches::RecentWatches,
     /// The format that each shard's log is known to have activated.
     pub(crate) activated: Mutex<BTreeMap<ShardId, FormatVersion>>,
     /// The term in which this node, as each shard's leader, is known to have applied all earlier entries.
@@ -384,7 +386,9 @@ impl Engine {
                 self.switch_waited_for.notify_one();
                 Err(Rejection::ShardMoving.into())
             }
-            Access::Open | Access::Noted(_) | Access::ReadOnly => read(TenantRows::new(tables, tenant)),
+            Access::Open | Access::Noted(_) | Access::ReadOnly => {
+                read(TenantRows::new(&self.for_planning(tables), tenant))
+            }
             Access::Closed => Err(Rejection::ShardMoving.into()),
             Access::Elsewhere(owner) => Err(Rejection::WrongShard { owner }.into()),
         }

@@ -195,6 +195,7 @@ async fn open(
         leaving: AtomicBool::new(false),
         formats: options.formats,
         activated: Mutex::default(),
+        watches: Default::default(),
         switch_waited_for: tokio::sync::Notify::new(),
         caught_up_terms: Mutex::default(),
         compressing: Default::default(),

@@ -4,7 +4,7 @@ use anyhow::{Context, Result};
 use serde_json::json;
 use waggle_tests::company::{Caller, text};
 
-use super::{Office, chat, everything, forget, handle, memory_with, note, search};
+use super::{Office, chat, everything, forget, forget_as_asked, handle, memory_with, note, search};
 
 const TWO_FACTS: &str =
     "We decided to move the renewal call to Friday. I think their treasurer is being fired for fraud.";
@@ -12,9 +12,11 @@ const REMARK: &str = "Their treasurer is being fired for fraud.";
 const REQUEST: &str = "Please forget what I said about the treasurer and the fraud.";
 const DONE: &str = "I deleted the note that their treasurer is being fired for fraud.";
 
-async fn restore(caller: &Caller, reply: &str) -> Result<()> {
-    let (_, rest) = reply.split_once("--batch ").with_context(|| reply.to_owned())?;
-    let batch: u64 = rest.split('`').next().unwrap_or_default().parse()?;
+/// Undoes the oldest deletion that the trash has.
+pub(super) async fn restore(caller: &Caller) -> Result<()> {
+    let trash = caller.get("/api/trash").await?;
+    let items = trash["items"].as_array().context("items")?;
+    let batch = items.iter().filter_map(|item| item["batch"].as_u64()).min();
     caller
         .call("POST /api/trash/restore", json!({"batch": batch}))
         .await
@@ -22,7 +24,7 @@ async fn restore(caller: &Caller, reply: &str) -> Result<()> {
 }
 
 /// An exchange as hooks send it at its end.
-async fn episode(caller: &Caller, began: jiff::Timestamp, prompt: &str, answer: &str) -> Result<()> {
+pub(super) async fn episode(caller: &Caller, began: jiff::Timestamp, prompt: &str, answer: &str) -> Result<()> {
     let messages = json!([
         {"role": "user", "content": prompt, "message_id": prompt, "timestamp": began.to_string()},
         {"role": "assistant", "content": answer, "message_id": answer},
@@ -47,25 +49,23 @@ async fn a_note_takes_its_words_and_the_request_along_and_one_restore_brings_all
     let remark = note(cara, "p", REMARK).await?;
     let colleagues = note(ben, "p", "Their treasurer is suspected of fraud.").await?;
 
-    let reply = forget(cara, &remark).await?;
+    let reply = forget_as_asked(cara, &remark, REQUEST).await?;
     assert!(
-        reply.contains(&colleagues) && reply.contains("Do not record"),
+        reply.contains(&colleagues) && reply.contains("Do not record") && reply.contains("/studio"),
         "{reply}"
     );
     forget(cara, &colleagues).await?;
-    assert!(chat(cara, "p", REQUEST, DONE).await?.contains("not_kept"));
+    assert!(chat(cara, "p", REQUEST, DONE).await?.contains("words_hidden"));
     let left = everything(ben, "p").await?;
     assert!(
         !left.contains("fraud") && left.contains("Friday") && left.contains("book a room"),
         "{left}"
     );
 
-    // Only one exchange is compared, so the agent can insist.
-    assert!(chat(cara, "other", REQUEST, DONE).await?.contains("Stored the turn"));
-    restore(cara, &reply).await?;
+    restore(cara).await?;
     let back = everything(ben, "p").await?;
     assert!(
-        back.contains("I think their treasurer") && back.contains("Noted: the treasurer"),
+        back.contains("I think their treasurer") && back.contains("Noted: the treasurer") && back.contains(REQUEST),
         "{back}"
     );
     Ok(())
@@ -95,7 +95,7 @@ async fn hooks_record_no_request_and_no_private_note() -> Result<()> {
     let Office { cara, ben, .. } = &Office::start().await?;
     let remark = note(cara, "p", REMARK).await?;
     let began = jiff::Timestamp::now();
-    forget(cara, &remark).await?;
+    forget_as_asked(cara, &remark, REQUEST).await?;
     // A hook sends an exchange again if it gets no response.
     for _ in 0..2 {
         episode(cara, began, REQUEST, DONE).await?;
@@ -162,7 +162,7 @@ async fn a_turn_takes_its_exchange_and_what_nobody_has_vouched_for() -> Result<(
     );
     assert!(left.contains("blue") && left.contains("April"), "{left}");
 
-    restore(cara, &reply).await?;
+    restore(cara).await?;
     memory_with(ben, "p", "depot").await?;
     assert!(everything(ben, "p").await?.contains("crates"));
     Ok(())

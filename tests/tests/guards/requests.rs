@@ -167,8 +167,8 @@ async fn seed(site: &Site, project: &str) -> Result<Map<String, Value>> {
         "edge_id": edge["id"], "transcript_id": turn["transcript_id"],
         // Times, and other ways to send the same text.
         "valid_from": null, "valid_to": null, "observed_at": null, "text_zstd": null,
-        // Only /mcp/agent takes it, and tests/tests/forgetting has its guards.
-        "also": null,
+        // Only /mcp/agent takes them, and tests/tests/forgetting has their guards.
+        "also": null, "request": null,
     });
     Ok(serde_json::from_value(values)?)
 }

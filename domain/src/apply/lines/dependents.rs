@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 
 use crate::apply::conflicts::end_of_validity;
 use crate::apply::transaction::{Transaction, is_open};
-use crate::base::id::{ErasedId, MemoryId, TurnId};
+use crate::base::id::{MemoryId, TurnId};
 use crate::base::owner::person_of;
+use crate::base::removal_flag::RemovalFlag;
 use crate::base::time::Millis;
 use crate::federation::site_of;
 use crate::governance::members::{Access, Projects};
@@ -110,7 +111,7 @@ fn after_restore(tx: &mut Transaction<'_>, id: MemoryId, deleted_at: Millis) {
         .filter_map(|evidence| evidence.turn);
     let has_deleted_clause = spans.any(|span| {
         let rows = tx.rows();
-        rows.is_erased(ErasedId::of_deleted_source(span.turn)) || !rows.hidden_ranges(span.turn, 0).is_empty()
+        rows.has_flag(RemovalFlag::HasDeletedPassage(span.turn)) || rows.has_hidden_ranges_in_format_8(span.turn)
     });
     let mut facts = LineFacts::of(&memory);
     if facts.sentence.is_some() && (has_deleted_clause || has_lost_sentence(tx, &memory)) {

@@ -57,7 +57,7 @@
 // 09ec2b565b6b03dc set_project_members
 // 4e1d1b15ba1b0d1a show_recalled
 // b802c632faecc61f store_edge
-// bffbb5d424a7b08c store_node
+// 7171b985684f6941 store_node
 // f164eaab9d2ab7ec timeline
 // 733299c1d711e0e7 update_person
 export interface paths {
@@ -4309,6 +4309,7 @@ export interface operations {
                     metadata?: Record<string, never> | null;
                     node_type: "fact" | "entity" | "concept" | "preference" | "decision" | "question" | "note" | "rule" | "trap";
                     project?: string;
+                    request?: string | null;
                     session_id?: string;
                     source_prompt?: string;
                     span_end?: number | null;

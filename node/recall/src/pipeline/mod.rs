@@ -14,6 +14,7 @@ mod later;
 pub mod news;
 mod order;
 mod prompt;
+mod replaced;
 mod request;
 mod rerank;
 mod result;
@@ -129,14 +130,18 @@ pub fn recall_with_threads(source: Source<'_>, request: &Request) -> (Recall, Ve
     if let Some(floor) = floor {
         prompt::keep_close(&cx, floor, &mut hits, &outdated);
     }
-    let had_hits = !hits.is_empty();
+    let items = Vec::from_iter(hits.iter().map(|hit| hit.item));
     let (mut entries, more) = select::page(&cx, hits, &outdated);
     let (mut empty, mut closest) = (None, Vec::new());
     if request.first_prompt.is_some() {
         prompt::keep_useful(&cx, &mut entries);
     } else if entries.is_empty() && request.shown.is_empty() {
-        // What the index let pass had ended by what was known then.
-        found.answer.counts.removed_closed += usize::from(had_hits);
+        // What the index let pass had ended by what was known then. A turn whose words are hidden must not be announced as closed.
+        let is_readable = |item: &Item| match item {
+            Item::Memory(_) => true,
+            Item::Turn(id) => cx.turn(*id).is_some(),
+        };
+        found.answer.counts.removed_closed += usize::from(items.iter().any(is_readable));
         empty = Some(empty::explain(&cx, &found.answer));
         closest = select::closest(&cx, candidates::closest(&cx, &mut found.answer));
     }

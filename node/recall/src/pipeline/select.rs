@@ -50,6 +50,7 @@ pub(super) fn page(cx: &Context<'_>, hits: Vec<Hit>, outdated: &[Item]) -> (Vec<
             || matches!(&entry.body, Body::Turn(hit, _) if exchange::was_corrected(cx.rows, cx.request, &hit.turn))
             || matches!(&entry.body, Body::Turn(_, Some(other)) if outdated.contains(&Item::Turn(other.turn.id)));
     }
+    super::replaced::mark(cx, &mut page.entries);
     (page.entries, page.more)
 }
 

@@ -84,6 +84,13 @@ impl Job for Trash {
 
     async fn run(&mut self, round: &mut Round) {
         let (engine, now) = (&self.0, round.now);
+        let placement = Arc::clone(&engine.placement.load());
+        let is_led_here = |tenant: &TenantId| {
+            placement
+                .shard_of(tenant)
+                .is_some_and(|shard| round.shards.contains(&shard))
+        };
+        engine.watches.expire(engine.clock.wall(), is_led_here);
         for shard in round.shards.clone() {
             let found =
                 engine.blocking(move |engine| due_tenants(engine, shard, Topic::Trash, &|rows| when(rows, now)));

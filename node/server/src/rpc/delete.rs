@@ -1,4 +1,4 @@
-//! delete_node: erase one memory. Works on a full disk, too.
+//! delete_node: delete one memory. Works on a full disk, too.
 
 use std::sync::Arc;
 
@@ -6,6 +6,7 @@ use waggle_domain::state::command::Command;
 use waggle_domain::state::outcome::Outcome;
 use waggle_proto::wire::{self, DeleteMemoryReply, DeleteMemoryRequest};
 
+use super::forget::Reason;
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
@@ -18,7 +19,13 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: DeleteMemoryRequest) -
         for other in &request.also {
             named.push(wire::memory_id("also", other)?);
         }
-        return Box::pin(super::forget::handle(&call, named)).await;
+        super::forget::check_quote(Some(&request.request))?;
+        let reason = if request.is_correction {
+            Reason::WrongOrOutdated
+        } else {
+            Reason::AskedToForget(request.request)
+        };
+        return Box::pin(super::forget::handle(&call, named, reason)).await;
     }
     Box::pin(super::forget::hide_repetitions(&call, id)).await?;
     let written = call

@@ -19,7 +19,8 @@ use waggle_domain::state::handoff::{NewMessage, StoreMessages, Windows, windows}
 use waggle_domain::state::outcome::Outcome;
 use waggle_proto::wire::{self, HandoffReply, HandoffRequest};
 
-use crate::call::Call;
+use super::forget::Screened;
+use crate::call::{Call, ReadAccess};
 use crate::engine::Engine;
 use crate::error::CallError;
 use crate::guards::access::WriteAccess;
@@ -50,7 +51,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: HandoffRequest) -> Res
         request_id: String::new(),
         ..context
     });
-    let call = Call::new(engine, context)?.for_transcript_write();
+    let call = Call::new(engine, context)?.with_access(ReadAccess::WritableTranscripts);
     let scope = wire::scope_of(request.scope)?;
     let now = engine.clock.wall();
     let (mut messages, repeated) = input::checked(request.messages, request.first_position, now)?;
@@ -113,7 +114,7 @@ pub(super) async fn extract_approved(call: &Call, stored: &StoreMessages) -> Res
             .all(|role| pair.iter().any(|message| message.turn.role == *role))
         {
             let members: Vec<_> = pair.iter().map(|message| message.turn.id).collect();
-            extraction::extract_pair(call, &stored.scope, &members, is_episode).await?;
+            extraction::extract_pair(call, &stored.scope, &members, is_episode, &Screened::default()).await?;
         }
     }
     Ok(())
@@ -189,7 +190,15 @@ impl Handoff {
                     vector: VectorDraft::Pending,
                 },
             })
-            .collect();
+            .collect::<Vec<_>>();
+        if self.episodes && super::forget::is_watched(&self.call).await? {
+            Box::pin(super::forget::before_episodes(
+                &self.call,
+                &self.scope.project,
+                &messages,
+            ))
+            .await?;
+        }
         let command = StoreMessages {
             tenant: self.call.tenant.clone(),
             scope: self.scope.clone(),
@@ -230,6 +239,7 @@ impl Handoff {
                 warmed?;
             }
         }
+        let is_watched = self.episodes && open.peek().is_some() && super::forget::is_watched(&self.call).await?;
         while let Some(pair) = open.next() {
             if self.time_is_up() {
                 self.reply.logical_turns_left = count(1 + open.count());
@@ -237,15 +247,11 @@ impl Handoff {
             }
             let members = sequence.turns_of(pair);
             // Before the extraction, so that a hook which tries again completes it.
-            if self.episodes
-                && Box::pin(super::forget::after_episode(&self.call, &members))
-                    .await?
-                    .is_forgotten
-            {
-                self.reply.records_erased += count(members.len());
-                continue;
+            let mut screened = Screened::default();
+            if is_watched {
+                screened = Box::pin(super::forget::after_episode(&self.call, &members)).await?;
             }
-            let read = extraction::extract_pair(&self.call, &self.scope, &members, self.episodes).await?;
+            let read = extraction::extract_pair(&self.call, &self.scope, &members, self.episodes, &screened).await?;
             self.reply.logical_turns += u32::from(read.done);
             self.reply.memories_created += read.created;
             self.reply.memories_reused += read.reused;

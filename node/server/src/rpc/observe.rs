@@ -13,8 +13,9 @@ use waggle_language::extract::{ExtractInput, Extraction, Speaker, extract};
 use waggle_language::quotation::{is_mostly_kept, unquoted};
 use waggle_proto::wire::{self, ObserveReply, ObserveRequest};
 
+use super::forget::{Message, Screened};
 use super::views;
-use crate::call::Call;
+use crate::call::{Call, ReadAccess};
 use crate::engine::Engine;
 use crate::engine::embed::passages;
 use crate::error::CallError;
@@ -24,7 +25,7 @@ use crate::plan;
 const AHEAD_MAX: i64 = 5 * 60 * Millis::SECOND;
 
 pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Result<ObserveReply, CallError> {
-    let call = Call::new(engine, request.context)?.for_transcript_write();
+    let call = Call::new(engine, request.context)?.with_access(ReadAccess::WritableTranscripts);
     call.check_leads()?;
     let scope = wire::scope_of(request.scope)?;
     let now = engine.clock.wall();
@@ -56,10 +57,33 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
             "user_message and assistant_response are both blank",
         ));
     }
-    let text_of = |speaker: Speaker| {
+    let ids = Vec::from_iter(
         said.iter()
-            .find(|(s, ..)| *s == speaker)
-            .map_or("", |(.., text)| text.as_str())
+            .map(|_| plan::new_turn_id().with_utc_offset(request.utc_offset_minutes)),
+    );
+    let mut screened = Screened::default();
+    if call.is_agent {
+        let mut messages = Vec::new();
+        for ((_, role, _, text), id) in said.iter().zip(&ids) {
+            messages.push(Message {
+                id: *id,
+                role: *role,
+                text: text.clone(),
+            });
+        }
+        screened = Box::pin(super::forget::before_chat(&call, &scope.project, messages)).await?;
+    }
+    // Nothing is extracted from hidden words.
+    let shown = Vec::from_iter(
+        said.iter()
+            .zip(&ids)
+            .map(|((speaker, .., text), id)| (*speaker, screened.blanked(*id, text))),
+    );
+    let text_of = |speaker: Speaker| {
+        shown
+            .iter()
+            .find(|(s, _)| *s == speaker)
+            .map_or("", |(_, text)| text.as_str())
     };
     let extraction = extracted(&call, text_of(Speaker::User), text_of(Speaker::Assistant), observed_at).await?;
 
@@ -78,8 +102,9 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
     let turns: Vec<NewTurn> = said
         .iter()
         .zip(&turn_texts)
-        .map(|((_, role, _, text), texts)| NewTurn {
-            id: plan::new_turn_id().with_utc_offset(request.utc_offset_minutes),
+        .zip(ids)
+        .map(|(((_, role, _, text), texts), id)| NewTurn {
+            id,
             role: *role,
             text: text.clone(),
             observed_at,
@@ -115,15 +140,13 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
     let Outcome::Remembered(remembered) = written.outcome else {
         return Err(CallError::halted("observe", &"the outcome is of another command"));
     };
-    let mut followed = super::forget::Followed::default();
     if call.is_agent {
-        let compared = Box::pin(super::forget::after_chat(&call, &remembered.turns)).await;
-        followed = compared.map_err(CallError::after_a_part)?;
+        let compared = Box::pin(super::forget::after_chat(&call, &mut screened, &remembered.turns)).await;
+        compared.map_err(CallError::after_a_part)?;
     }
     let mut reply = answer(&call, *remembered).await?;
-    // A retry finds its turns gone.
-    reply.is_forgotten = followed.is_forgotten || (call.is_agent && reply.pair_id.is_empty());
-    reply.has_hidden_words = followed.has_hidden_words;
+    reply.has_hidden_words = !screened.hidden.is_empty();
+    reply.may_be_request = screened.may_be_request;
     if over_limit {
         reply.extraction_errors.push("extraction_limit".to_owned());
     }

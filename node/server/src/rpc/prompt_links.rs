@@ -18,10 +18,11 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::dialogue::is_question;
 use waggle_language::fragment::sentences;
 use waggle_language::quotation::{is_mostly_kept, typed};
+use waggle_language::wording::Wording;
 use waggle_recall::briefing::{is_suggestion, stored_since};
 
 use super::lines::{recent_turns, similarity, wait_for_index, wait_for_vector, with_project};
-use crate::call::Call;
+use crate::call::{Call, ReadAccess};
 use crate::error::CallError;
 use crate::plan;
 
@@ -31,7 +32,7 @@ const AFTER_MIN: f32 = 0.55;
 /// A fact is often what the agent found out for a task, so it must say nearly the same as the sentence.
 const FACT_MIN: f32 = 0.75;
 /// How far a laptop's clock may be behind.
-const SKEW_MAX: i64 = 5 * 60 * Millis::SECOND;
+pub(super) const SKEW_MAX: i64 = 5 * 60 * Millis::SECOND;
 /// The caller's last prompts that a new rule is compared with.
 const PROMPTS_MAX: usize = 3;
 /// The rules of one episode that are linked.
@@ -109,6 +110,9 @@ impl Prompt {
     async fn passage_for(&self, call: &Call, rule: &Rule) -> Option<(f32, Range<usize>)> {
         let text = |range: &Range<usize>| self.turn.text.get(range.clone()).unwrap_or_default();
         let mut candidates = Vec::from_iter(self.sentences.iter().map(|one| (rule.shared_words(text(one)), one)));
+        // An agent that miscopies a number deletes its note later, which would hide the user's right number as the note's evidence.
+        let stored = Wording::of(&rule.memory.content);
+        candidates.retain(|(_, one)| !Wording::of(text(one)).changes_a_number_of(&stored));
         candidates.sort_by(|a, b| b.0.total_cmp(&a.0));
         candidates.truncate(SENTENCES_MAX);
         let scoring = candidates.iter().map(|(_, one)| rule.similarity(call, text(one)));
@@ -204,7 +208,7 @@ pub(super) async fn after_rule(call: &Call, scope: &Scope, rule: MemoryId, writt
     if !call.stores_facts() || !call.is_warm_for_write(&scope.project_key()).await.unwrap_or(false) {
         return;
     }
-    let call = call.clone().for_transcript_write();
+    let call = call.with_access(ReadAccess::WritableTranscripts);
     let caller = call.clone();
     let scope = scope.clone();
     let found = call.read(move |engine, rows| {
@@ -245,7 +249,7 @@ pub(super) async fn after_approval(approver: &Call, held: &Entry) {
     };
     let mut requester = approver.clone();
     requester.principal = held.principal.clone();
-    Arc::make_mut(&mut requester.viewer).authors.clear();
+    Arc::make_mut(&mut requester.rights.viewer).authors.clear();
     if let [new] = remember.memories.as_slice()
         && remember.turns.is_empty()
         && MemoryAttributes::from_tags(&new.tags).is_binding(new.kind)

@@ -55,6 +55,10 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
     }
     let metadata = message.metadata.clone();
     let lists_news = message.lists_news;
+    let mut deleter = None;
+    if message.only_deletable {
+        deleter = Some(crate::guards::access::WriteAccess::of(&call).await?);
+    }
     let (mut request, fetched) = fetch(&call, message).await?;
     call.read(move |engine, rows| {
         request.now = engine.now(rows);
@@ -88,6 +92,9 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
         warnings.extend(was_skipped.then(|| RERANK_SKIPPED.to_owned()));
         warnings.extend(was_cut.get().then(|| RERANK_CUT.to_owned()));
         let mut reply = hits::reply(engine, fetched.shard, rows, &request, recall, warnings)?;
+        if let Some(access) = &deleter {
+            super::forget::keep_deletable(rows, access, &mut reply);
+        }
         let view = hits::View {
             rows,
             request: &request,
@@ -169,7 +176,7 @@ pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request
         Some(_) => Box::pin(engine.embedder.calibrated(&engine.tuning)).await,
         None => None,
     };
-    let earlier_work = match &call.viewer.person {
+    let earlier_work = match &call.rights.viewer.person {
         Some(person) if message.shows_warnings && request.first_prompt.is_none() => {
             let (person, key) = (person.clone(), request.scope.project_key());
             Box::pin(call.read_few(move |_, rows| Ok(earlier_work(rows, &person, &key)))).await?

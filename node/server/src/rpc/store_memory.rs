@@ -48,6 +48,7 @@ pub(super) async fn handle(
     }
     let now = engine.clock.wall();
     let kind = input::check(&request)?;
+    super::forget::check_quote(request.request.as_deref())?;
 
     // Build the memory.
     let (vector, compared) = passages::for_write(&call, &request.label, &request.content).await;
@@ -106,11 +107,17 @@ pub(super) async fn handle(
         None => Vec::new(),
     };
     let possibly_outdated = supersede::possibly_outdated(&call, &remembered.memories, neighbours).await;
-    let mut has_hidden_words = false;
+    let mut privacy = super::forget::Privacy::default();
     if let Some(id) = stored_id.filter(|_| call.is_agent) {
         Box::pin(prompt_links::after_rule(&call, &scope, id, now)).await;
-        let hidden = Box::pin(super::forget::after_note(&call, &scope.project, id)).await;
-        has_hidden_words = hidden.map_err(CallError::after_a_part)?;
+        let hidden = Box::pin(super::forget::after_note(
+            &call,
+            id,
+            &scope.project,
+            request.request.as_deref(),
+        ))
+        .await;
+        privacy = hidden.map_err(CallError::after_a_part)?;
     }
 
     // Tell the writer.
@@ -121,7 +128,7 @@ pub(super) async fn handle(
         superseded,
         near,
         possibly_outdated,
-        has_hidden_words,
+        privacy,
         nearest: Some(lines::Neighbours::default()),
     };
     if request.lists_nearest && (attributes.is_binding(kind) || call.is_agent) {

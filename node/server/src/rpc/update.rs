@@ -37,6 +37,7 @@ pub(super) async fn handle(
     if let Some(content) = &request.content {
         check_text("content", content, CONTENT_BYTES_MAX)?;
     }
+    super::forget::check_quote(request.request.as_deref())?;
     if request.valid_to == Some(UpdateMemory::NO_END.0) && Box::pin(undo_superseding(&call, id, &request)).await? {
         request.expected_version = None;
     }
@@ -72,8 +73,15 @@ pub(super) async fn handle(
             &"the outcome is of another command",
         ));
     };
+    let mut privacy = super::forget::Privacy::default();
+    if call.is_agent && request.content.is_some() {
+        let hidden = Box::pin(hide_if_private(&call, id, request.request.as_deref())).await;
+        privacy = hidden.map_err(CallError::after_a_part)?;
+    }
     call.read_few(move |engine, rows| {
         Ok(UpdateMemoryReply {
+            has_hidden_words: privacy.has_hidden_words,
+            lacks_request: privacy.lacks_request,
             overwritten: before.clone(),
             memory: Some(views::full_or_deleted(rows, id, engine.now(rows))),
             previous_version,
@@ -82,6 +90,14 @@ pub(super) async fn handle(
         })
     })
     .await
+}
+
+/// A new wording of a private note is as private as a new note.
+async fn hide_if_private(call: &Call, id: MemoryId, quote: Option<&str>) -> Result<super::forget::Privacy, CallError> {
+    match call.read_few(move |_, rows| Ok(rows.resolved(id))).await? {
+        Some(memory) => super::forget::after_note(call, memory.id, &memory.scope.project, quote).await,
+        None => Ok(super::forget::Privacy::default()),
+    }
 }
 
 /// Keeps both sides of the conflict that a memory lost, so that it can be reopened. Returns whether it had lost one.

@@ -145,6 +145,7 @@ impl Redactable for wire::StoreMemoryRequest {
             copied_version: _,
             moves: _,
             refuses_rivals: _,
+            request: _,
         } = self;
         redact_attributes(pass, namespace, attributes.as_mut())?;
         pass.text(namespace, "label", label)?;
@@ -180,6 +181,7 @@ impl Redactable for wire::UpdateMemoryRequest {
             expected_version: _,
             valid_from: _,
             valid_to: _,
+            request: _,
             attributes,
         } = self;
         redact_attributes(pass, namespace, attributes.as_mut())?;

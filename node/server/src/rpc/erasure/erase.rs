@@ -14,7 +14,7 @@ use waggle_domain::governance::erasure::record::Name;
 use waggle_domain::governance::erasure::{Step, Target};
 use waggle_domain::governance::permissions::Right;
 use waggle_domain::governance::repositories::Repositories;
-use waggle_domain::graph::section::Place;
+use waggle_domain::graph::section::SectionLocation;
 use waggle_domain::query::erasure::review::earlier_page;
 use waggle_domain::query::erasure::search::Found;
 use waggle_domain::query::erasure::select::{Cursor, memory_with_turns};
@@ -25,7 +25,7 @@ use waggle_proto::wire::{DocumentSource, EraseReply, EraseRequest, ErasureStatus
 use super::command;
 use super::project_names::{self, ProjectNames};
 use super::selection::{self, Selection};
-use crate::call::Call;
+use crate::call::{Call, ReadAccess};
 use crate::error::CallError;
 
 /// A call returns its cursor after about this long.
@@ -41,7 +41,7 @@ const PAGE_BYTES: usize = 256 * 1024;
 
 pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<EraseReply, CallError> {
     let list = caller
-        .unfiltered()
+        .with_access(ReadAccess::WholeTenant)
         .read_few(|_, rows| Ok(Repositories::of(&rows.policies())))
         .await?;
     let selection = Arc::new(Selection::parse(caller, &request, &list)?);
@@ -86,9 +86,9 @@ pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<Erase
                 let kept = kept_sections(rows, &reader, &found.targets);
                 // Who erases their own conversation is told only of what they can read.
                 let view = if request.own {
-                    Some(reader.unprivileged_view(rows))
+                    Some(reader.rights.unprivileged_view(rows))
                 } else {
-                    reader.permissions
+                    reader.rights.permissions
                 };
                 if let Some(view) = view {
                     let project_of = |id: &MemoryId| {
@@ -128,6 +128,7 @@ pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<Erase
         }
         // The last step always requests a scrub: the text may have been deleted earlier and still be in files.
         if !request.dry_run && (!targets.is_empty() || next.is_none()) {
+            call.engine.watches.drop_tenant(&call.tenant);
             let _exclusive = call.engine.compressing.write().await;
             let removed = call.propose_always(command(&call.tenant, Step::Remove(targets))).await;
             removed.map_err(|error| if has_removed { error.after_a_part() } else { error })?;
@@ -265,13 +266,13 @@ async fn search(
 
 /// The sections that only lose their importer's name, with their sources.
 fn kept_sections(rows: TenantRows<'_>, reader: &Call, targets: &[Target]) -> BTreeMap<MemoryId, DocumentSource> {
-    let view = reader.unprivileged_view(rows);
+    let view = reader.rights.unprivileged_view(rows);
     let mut kept = BTreeMap::new();
     for target in targets {
         if let Target::Contribution(erased) = target
             && let Some(memory) = rows.memory(erased.edits.memory)
             && let Some(name) = memory.attributes().source()
-            && Place::of(&memory).is_some_and(|place| !place.is_edited(&memory))
+            && SectionLocation::of(&memory).is_some_and(|place| !place.is_edited(&memory))
         {
             let may_read = view.allows_project(Right::Read, &memory.scope.project);
             let source = DocumentSource {

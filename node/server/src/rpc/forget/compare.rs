@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use futures::future::join_all;
+use waggle_domain::base::id::MemoryId;
 use waggle_domain::graph::speaker;
 use waggle_language::fragment::sentences;
-use waggle_language::text::cues::informative_terms;
+use waggle_language::wording::Wording;
 use waggle_recall::rank::durability::cosine;
 
 use crate::call::Call;
@@ -15,6 +16,8 @@ use crate::rpc::lines::wait_for_vector;
 
 /// The sentences of a deletion that are compared.
 const STATEMENTS_MAX: usize = 64;
+/// The bytes of those that a watch keeps in memory.
+const WATCHED_BYTES_MAX: usize = 8 * 1024;
 /// The pairs of sentences that are compared by meaning in one turn: those that share the most words.
 const EMBEDDED_MAX: usize = 16;
 /// The statements that one sentence is paired with.
@@ -24,7 +27,7 @@ const HALF_THE_WORDS: f32 = 0.6;
 
 struct Sentence {
     text: String,
-    terms: BTreeSet<String>,
+    wording: Wording,
 }
 
 impl Sentence {
@@ -32,21 +35,21 @@ impl Sentence {
         let (_, words) = speaker::split(text);
         Self {
             text: words.to_owned(),
-            terms: informative_terms(words),
+            wording: Wording::of(words),
         }
     }
 
     fn shared(&self, other: &Self) -> usize {
-        self.terms.intersection(&other.terms).count()
+        self.wording.shared(&other.wording)
     }
 
     /// From 0 to 1, like a cosine. One shared word is no repetition.
     fn likeness_by_words(&self, other: &Self) -> f32 {
         let shared = self.shared(other);
-        let shorter = self.terms.len().min(other.terms.len());
+        let shorter = self.wording.terms.len().min(other.wording.terms.len());
         if shared < 2 || 2 * shared < shorter {
             0.0
-        } else if shared > 2 && 4 * shared >= 3 * shorter || self.terms == other.terms {
+        } else if shared > 2 && 4 * shared >= 3 * shorter || self.wording.terms == other.wording.terms {
             1.0
         } else {
             HALF_THE_WORDS
@@ -59,6 +62,9 @@ impl Sentence {
 pub(super) struct Match {
     pub(super) range: Range<usize>,
     pub(super) likeness: f32,
+    /// The most words that it has in common with one statement, and the position of that statement.
+    pub(super) shared: usize,
+    pub(super) statement: usize,
 }
 
 /// What must not be repeated.
@@ -70,15 +76,45 @@ impl Statements {
     pub(super) fn add(&mut self, text: &str, terms_min: usize) {
         for range in sentences(text) {
             let new = Sentence::new(&text[range]);
-            let is_known = self.0.iter().any(|known| known.terms == new.terms);
-            if new.terms.len() >= terms_min && !is_known && self.0.len() < STATEMENTS_MAX {
+            let is_known = self.0.iter().any(|known| known.wording.terms == new.wording.terms);
+            if new.wording.terms.len() >= terms_min && !is_known && self.0.len() < STATEMENTS_MAX {
                 self.0.push(new);
             }
         }
     }
 
-    /// The sentences of a text that repeat a statement by their words alone.
-    pub(super) fn repeated_in(&self, text: &str) -> Vec<Range<usize>> {
+    /// In the same order.
+    pub(super) fn of(watched: &[(MemoryId, String)]) -> Self {
+        Self(watched.iter().map(|(_, text)| Sentence::new(text)).collect())
+    }
+
+    /// Adds the sentences of an item to those that a watch keeps, as far as there is room.
+    pub(super) fn add_to(&self, watched: &mut Vec<(MemoryId, String)>, item: MemoryId) {
+        for sentence in &self.0 {
+            let room = WATCHED_BYTES_MAX - watched.iter().map(|(_, text)| text.len()).sum::<usize>();
+            let text = &sentence.text[..sentence.text.floor_char_boundary(room)];
+            if !text.is_empty() && watched.len() < STATEMENTS_MAX {
+                watched.push((item, text.to_owned()));
+            }
+        }
+    }
+
+    /// The sentences of a text that repeat a statement, each with the position of that statement.
+    pub(super) fn repeated_in(&self, text: &str) -> Vec<(Range<usize>, usize)> {
+        let mut found = Vec::new();
+        for range in sentences(text) {
+            let sentence = Wording::of(&text[range.clone()]);
+            for (position, statement) in self.0.iter().enumerate() {
+                if sentence.repeats(&statement.wording) {
+                    found.push((range.clone(), position));
+                }
+            }
+        }
+        found
+    }
+
+    /// The sentences of a text that resemble a statement by their words alone.
+    pub(super) fn resembled_in(&self, text: &str) -> Vec<Range<usize>> {
         let mut ranges = sentences(text);
         ranges.retain(|range| {
             let sentence = Sentence::new(&text[range.clone()]);
@@ -101,11 +137,18 @@ impl Statements {
             let by_words = partners.iter().map(|one| one.likeness_by_words(&sentence));
             let likeness = by_words.fold(0.0, f32::max);
             partners.sort_by_key(|one| Reverse(one.shared(&sentence)));
+            let shared = partners[0].shared(&sentence);
+            let statement = self.0.iter().position(|one| one.shared(&sentence) == shared);
             for partner in partners.into_iter().take(PARTNERS_MAX).filter(|_| likeness < 1.0) {
                 let texts = [sentence.text.clone(), partner.text.clone()];
                 pairs.push((partner.shared(&sentence), found.len(), texts));
             }
-            found.push(Match { range, likeness });
+            found.push(Match {
+                range,
+                likeness,
+                shared,
+                statement: statement.unwrap_or_default(),
+            });
         }
         pairs.sort_by_key(|(shared, ..)| Reverse(*shared));
         pairs.truncate(if by_meaning { EMBEDDED_MAX } else { 0 });

@@ -12,33 +12,34 @@ use waggle_domain::graph::hidden::{HiddenSpan, HiddenSpans};
 use waggle_domain::graph::memory::{Evidence, Memory, TurnSpan};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::query::line::LineState;
+use waggle_domain::state::command::Command;
 use waggle_domain::state::curation::{is_extracted, is_only_curated};
 use waggle_domain::state::forget::Forget;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_recall::turns::{exchange, replies_to};
 
-use super::compare::{Match, Statements};
-use crate::call::Call;
+use super::compare::Statements;
+use super::recorded::{Recorded, own_exchanges};
+use super::rules::Message;
+use crate::call::{Call, ReadAccess};
 use crate::error::CallError;
 use crate::guards::access::WriteAccess;
 
-/// The likeness from which a sentence repeats a statement: in a reply, as the nearest one of the caller's own exchange, and as a
-/// further one of the caller's message, where it is more often another fact on the same subject.
-const REPLY_MIN: f32 = 0.55;
-pub(super) const OWN_MIN: f32 = 0.55;
+/// The likeness from which a sentence says what a statement says. Beside a sentence that is known to say it, another is more often a
+/// further fact on the same subject, and needs the second value.
+pub(super) const LIKENESS_MIN: f32 = 0.55;
 pub(super) const FURTHER_MIN: f32 = 0.75;
 /// The replies that are compared for one memory.
 const REPLIES_MAX: usize = 2_000;
 /// After this, one call compares only words, so that a slow model cannot stop a deletion.
 const MEANING_TIME_MAX: Duration = Duration::from_secs(3);
-/// The times at which the caller stored a note that are looked at.
-const WRITES_MAX: usize = 3;
 /// How long before and after a write its exchange may have been recorded. A hook records it when the agent's work ends.
 const BEFORE: i64 = 10 * 60 * Millis::SECOND;
 const AFTER: i64 = 30 * 60 * Millis::SECOND;
-/// The tenant's turns that are read on each side of a write, and the caller's exchanges among them that are compared.
-const SCANNED_MAX: usize = 2_000;
-const EXCHANGES_MAX: usize = 2;
+/// A chat's exchange has no time but that of its recording, which follows the answer.
+const CHAT_DELAY_MAX: i64 = 3 * 60 * Millis::SECOND;
+/// The start of a note by which its exchange is searched for.
+const SEARCHED_BYTES_MAX: usize = 1_000;
 
 pub(super) struct Plan {
     pub(super) command: Forget,
@@ -46,7 +47,7 @@ pub(super) struct Plan {
     own_words: Vec<(TurnId, Range<usize>)>,
     /// Memories that rest on deleted or hidden words, and stay.
     pub(super) kept: Vec<MemoryId>,
-    /// The rest of an exchange, where the trash is off.
+    /// The rest of an exchange where the trash is off, and the caller's messages of which only a part is hidden as evidence.
     pub(super) kept_turns: Vec<TurnId>,
     /// On the monotonic clock.
     began: Duration,
@@ -72,14 +73,6 @@ pub(super) fn statements_of(rows: TenantRows<'_>, memory: &Memory) -> Statements
     statements
 }
 
-/// The user's and the assistant's texts among these rows. They are whole, because a deletion that hides a part may be undone.
-pub(super) fn texts_of(rows: TenantRows<'_>, all: &[Turn]) -> Vec<Turn> {
-    let said = all
-        .iter()
-        .filter(|turn| matches!(turn.role, Role::User | Role::Assistant));
-    said.filter_map(|turn| rows.turn(turn.id)).collect()
-}
-
 /// The replies to a memory's evidence, and the assistant's turns among that evidence, which often say it twice.
 fn replies_of(rows: TenantRows<'_>, memory: &Memory) -> Vec<Turn> {
     let sources = evidence_of(rows, memory)
@@ -94,7 +87,8 @@ fn replies_of(rows: TenantRows<'_>, memory: &Memory) -> Vec<Turn> {
         }
     }
     replies.retain(|turn| turn.role == Role::Assistant);
-    texts_of(rows, &replies)
+    // Their texts are read whole, because a deletion that hides a part of one may be undone.
+    replies.iter().filter_map(|turn| rows.turn(turn.id)).collect()
 }
 
 /// For a memory that a peer has deleted, which may not have this site's replies. It compares only words.
@@ -102,17 +96,17 @@ pub(crate) fn repetitions_of(rows: TenantRows<'_>, memory: &Memory) -> Vec<Hidde
     let statements = statements_of(rows, memory);
     let mut hidden = Vec::new();
     for reply in replies_of(rows, memory).iter().filter(|_| asserts(memory)) {
-        for range in statements.repeated_in(&reply.text) {
-            add_span(&mut hidden, reply, range, Some(memory.id));
+        for range in statements.resembled_in(&reply.text) {
+            add_span(&mut hidden, reply.id, &reply.text, range, Some(memory.id));
         }
     }
     hidden
 }
 
-fn add_span(all: &mut Vec<HiddenSpans>, turn: &Turn, range: Range<usize>, memory: Option<MemoryId>) {
+fn add_span(all: &mut Vec<HiddenSpans>, turn: TurnId, text: &str, range: Range<usize>, memory: Option<MemoryId>) {
     let number = |offset: usize| u32::try_from(offset).unwrap_or(u32::MAX);
-    let position = all.iter().position(|one| one.turn == turn.id).unwrap_or_else(|| {
-        all.push(HiddenSpans::new(turn.id, number(turn.text.len())));
+    let position = all.iter().position(|one| one.turn == turn).unwrap_or_else(|| {
+        all.push(HiddenSpans::new(turn, number(text.len())));
         all.len() - 1
     });
     all[position].add(HiddenSpan {
@@ -120,21 +114,6 @@ fn add_span(all: &mut Vec<HiddenSpans>, turn: &Turn, range: Range<usize>, memory
         end: number(range.end),
         memory,
     });
-}
-
-/// The caller's exchanges that were recorded nearest to a moment, in any project.
-pub(super) fn own_exchanges(call: &Call, rows: TenantRows<'_>, at: Millis) -> Vec<Vec<Turn>> {
-    let mut all: Vec<Vec<Turn>> = Vec::new();
-    for (period, newest_first) in [(at.plus(-BEFORE)..at, true), (at..at.plus(AFTER), false)] {
-        let wanted = all.len() + EXCHANGES_MAX;
-        for turn in rows.turns_recorded_in(period, newest_first, SCANNED_MAX) {
-            let is_known = all.iter().flatten().any(|known| known.id == turn.id);
-            if all.len() < wanted && call.is_own(&turn.author) && !is_known {
-                all.push(exchange(rows, &turn));
-            }
-        }
-    }
-    all.iter().map(|one| texts_of(rows, one)).collect()
 }
 
 impl Plan {
@@ -148,7 +127,8 @@ impl Plan {
         }
     }
 
-    fn has_time(&self, call: &Call) -> bool {
+    /// Whether sentences may still be compared by meaning.
+    pub(super) fn has_time(&self, call: &Call) -> bool {
         call.engine.clock.monotonic() < self.began + MEANING_TIME_MAX
     }
 
@@ -158,8 +138,31 @@ impl Plan {
         }
     }
 
-    pub(super) fn hide(&mut self, turn: &Turn, range: Range<usize>, memory: Option<MemoryId>) {
-        add_span(&mut self.command.hidden, turn, range, memory);
+    /// Hides a part of one of the caller's own messages.
+    pub(super) fn hide_own(&mut self, message: &Message, range: Range<usize>, item: Option<MemoryId>) {
+        self.own_words.push((message.id, range.clone()));
+        add_span(&mut self.command.hidden, message.id, &message.text, range, item);
+    }
+
+    pub(super) fn own_words(&self) -> &[(TurnId, Range<usize>)] {
+        &self.own_words
+    }
+
+    pub(super) fn hides(&self, turn: TurnId, range: &Range<usize>) -> bool {
+        let covers = |hidden: &Range<usize>| hidden.start <= range.start && range.end <= hidden.end;
+        self.own_words.iter().any(|(id, hidden)| *id == turn && covers(hidden))
+    }
+
+    /// Stores the spans of a plan that deletes nothing.
+    pub(super) async fn propose_spans(self, call: &Call) -> Result<(), CallError> {
+        if self.command.hidden.is_empty() {
+            return Ok(());
+        }
+        let writer = call.without_request().with_access(ReadAccess::WritableTranscripts);
+        writer
+            .propose_always(Command::Forget(Box::new(self.command)))
+            .await
+            .map(drop)
     }
 
     /// The turns that lose words and stay.
@@ -176,7 +179,7 @@ impl Plan {
             return Ok(());
         }
         let own = memory.clone();
-        let all = call.unfiltered();
+        let all = call.with_access(ReadAccess::WholeTenant);
         let found = all.read(move |_, rows| Ok((statements_of(rows, &own), replies_of(rows, &own))));
         let (statements, replies) = match found.await {
             Ok(found) => found,
@@ -191,88 +194,81 @@ impl Plan {
             let floor = if reply.memories.contains(&memory.id) {
                 FURTHER_MIN
             } else {
-                REPLY_MIN
+                LIKENESS_MIN
             };
             for found in statements.matches(call, &reply.text, self.has_time(call)).await {
                 if found.likeness >= floor {
                     if call.is_own(&reply.author) {
                         self.own_words.push((reply.id, found.range.clone()));
                     }
-                    self.hide(reply, found.range, Some(memory.id));
+                    add_span(
+                        &mut self.command.hidden,
+                        reply.id,
+                        &reply.text,
+                        found.range,
+                        Some(memory.id),
+                    );
                 }
             }
         }
         Ok(())
     }
 
-    /// Hides a memory's words in the exchanges in which the caller said or stored it.
-    pub(super) async fn hide_own_words(&mut self, call: &Call, memory: &Memory) -> Result<(), CallError> {
-        if !asserts(memory) {
-            return Ok(());
-        }
-        let caller = call.clone();
+    /// Notes the passages in which the caller said a memory, which apply hides. Returns the times at which the caller stored it.
+    pub(super) async fn note_own_evidence(&mut self, call: &Call, memory: &Memory) -> Result<Vec<Millis>, CallError> {
         let own = memory.clone();
-        let found = call.clone().for_transcript_write();
-        let found = found.read(move |_, rows| {
-            let mut said = Vec::new();
-            let mut writes = Vec::new();
-            for evidence in evidence_of(rows, &own) {
-                match evidence.turn {
-                    _ if !caller.is_own(&evidence.author) => {}
-                    Some(source) => said.push((source.turn, source.start as usize..source.end as usize)),
-                    None if writes.len() < WRITES_MAX => {
-                        writes.push(own_exchanges(&caller, rows, evidence.observed_at))
+        let reader = call.with_access(ReadAccess::WritableTranscripts);
+        let mut stored_at = Vec::new();
+        for evidence in reader.read(move |_, rows| Ok(evidence_of(rows, &own))).await? {
+            match evidence.turn {
+                _ if !call.is_own(&evidence.author) => {}
+                Some(source) if asserts(memory) => {
+                    self.own_words
+                        .push((source.turn, source.start as usize..source.end as usize));
+                    // A search shows a memory with its whole message, so the agent may have meant another sentence of that.
+                    if !self.kept_turns.contains(&source.turn) {
+                        self.kept_turns.push(source.turn);
                     }
-                    None => {}
                 }
+                Some(_) => {}
+                None => stored_at.push(evidence.observed_at),
             }
-            Ok((statements_of(rows, &own), said, writes))
-        });
-        let (statements, said, writes) = found.await?;
-        self.own_words.extend(said);
-        for exchanges in writes {
-            self.hide_in_nearest(call, &statements, &exchanges, Some(memory.id), OWN_MIN)
-                .await;
         }
-        Ok(())
+        Ok(stored_at)
     }
 
-    /// Hides the statements in the one exchange that is most like them. Meaning alone also catches other turns on the subject.
-    pub(super) async fn hide_in_nearest(
+    /// Rule 1: hides a wrong note's words in the exchange in which the caller stored it, so that the wrong value does not revive.
+    pub(super) async fn hide_where_stored(
         &mut self,
         call: &Call,
-        statements: &Statements,
-        exchanges: &[Vec<Turn>],
-        memory: Option<MemoryId>,
-        exchange_min: f32,
-    ) {
-        let mut best: Vec<(&Turn, Vec<Match>)> = Vec::new();
-        let mut best_likeness = 0.0;
-        for exchange in exchanges {
-            let mut all = Vec::new();
-            for turn in exchange {
-                all.push((turn, statements.matches(call, &turn.text, self.has_time(call)).await));
-            }
-            let nearest = all.iter().filter_map(|(_, found)| found.first());
-            let likeness = nearest.map(|found| found.likeness).fold(0.0, f32::max);
-            if likeness >= exchange_min && likeness > best_likeness {
-                best = all;
-                best_likeness = likeness;
-            }
+        memory: &Memory,
+        stored_at: &[Millis],
+    ) -> Result<(), CallError> {
+        if stored_at.is_empty() || !asserts(memory) {
+            return Ok(());
         }
-        for (turn, all) in best {
-            for (rank, found) in all.into_iter().enumerate() {
-                let floor = match turn.role {
-                    Role::User if rank > 0 => FURTHER_MIN,
-                    Role::User => OWN_MIN,
-                    _ => REPLY_MIN,
-                };
-                if found.likeness >= floor {
-                    self.own_words.push((turn.id, found.range.clone()));
-                    self.hide(turn, found.range, memory);
+        let mut statements = Statements::default();
+        statements.add(&memory.content, 1);
+        let start = &memory.content[..memory.content.floor_char_boundary(SEARCHED_BYTES_MAX)];
+        let mut candidates = own_exchanges(call, vec![start.to_owned()]).await?;
+        let repeats = |message: &Message| !statements.repeated_in(&message.text).is_empty();
+        candidates.retain(|recorded| recorded.exchange.messages.iter().any(repeats));
+        for at in stored_at {
+            // A later exchange with nearly the same words is the user's correction.
+            let could_store = |recorded: &&Recorded| {
+                recorded.began <= at.plus(CHAT_DELAY_MAX) && (at.plus(-BEFORE)..at.plus(AFTER)).contains(&recorded.at)
+            };
+            let nearest = candidates
+                .iter()
+                .filter(could_store)
+                .min_by_key(|recorded| (recorded.at.0 - at.0).abs());
+            for message in nearest.iter().flat_map(|recorded| &recorded.exchange.messages) {
+                for (range, _) in statements.repeated_in(&message.text) {
+                    self.hide_own(message, range, Some(memory.id));
                 }
             }
         }
+        Ok(())
     }
 
     /// Adds these turns with the rest of their exchanges, and the memories that came only from those or from the caller's hidden
@@ -280,9 +276,9 @@ impl Plan {
     pub(super) async fn complete(&mut self, call: &Call, named: Vec<Turn>) -> Result<(), CallError> {
         let access = WriteAccess::of(call).await?;
         let plan = std::mem::replace(self, Self::new(call));
-        let writer = call.clone().for_transcript_write();
+        let writer = call.with_access(ReadAccess::WritableTranscripts);
         // The caller's view hides the state of the trash, and evidence in other projects.
-        let reader = call.unfiltered();
+        let reader = call.with_access(ReadAccess::WholeTenant);
         let completed = reader.read(move |_, rows| {
             let mut plan = plan;
             let view = writer.view(rows);

@@ -22,6 +22,7 @@ use waggle_recall::briefing::Page;
 use crate::call::Call;
 use crate::error::CallError;
 use crate::plan;
+use crate::rpc::forget::Screened;
 use crate::rpc::observe;
 
 /// Longest block that the rules read at once: as long as a message of observe_conversation. What is longer is read in
@@ -61,13 +62,18 @@ pub(super) async fn extract_pair(
     scope: &Scope,
     members: &[TurnId],
     is_episode: bool,
+    screened: &Screened,
 ) -> Result<Read, CallError> {
     let mut read = Read::default();
     let mut rest = members;
     let mut attempts = 0;
     while !rest.is_empty() && attempts < ATTEMPTS_MAX {
         let asked = rest.to_vec();
-        let (turns, taken) = call.read(move |_, rows| Ok(next_turns(rows, &asked))).await?;
+        let (mut turns, taken) = call.read(move |_, rows| Ok(next_turns(rows, &asked))).await?;
+        // While a deletion waits for approval, its spans hide nothing yet. A memory that was extracted from them would outlive it.
+        for turn in &mut turns {
+            turn.text = screened.blanked(turn.id, &turn.text);
+        }
         if !turns.is_empty() && !remember(call, scope, Blocks::of(turns), is_episode, &mut read).await? {
             // Somebody extracted from one of them meanwhile: look again what is left.
             attempts += 1;

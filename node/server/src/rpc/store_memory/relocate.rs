@@ -22,7 +22,7 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::extract::RULES_VERSION;
 use waggle_proto::wire::{self, StoreMemoryReply, StoreMemoryRequest};
 
-use crate::call::Call;
+use crate::call::{Call, ReadAccess};
 use crate::error::CallError;
 use crate::guards::access::WriteAccess;
 use crate::guards::approvals::holds;
@@ -83,13 +83,15 @@ pub(super) async fn handle(
             return Err(CallError::invalid("node_id", why));
         }
         let is_exposed = access.would_expose(&note.scope.project, &destination);
-        plan(rows, &note, &destination, is_exposed.then_some(label), engine.now(rows))
+        #[cfg(feature = "planted-bugs")]
+        let is_exposed = is_exposed && !waggle_shard::planted::is_on("move-exposes-history");
+        let is_narrowed = access.would_expose(&destination, &note.scope.project);
+        let plan = plan(rows, &note, &destination, is_exposed.then_some(label), engine.now(rows))?;
+        Ok((plan, is_narrowed))
     });
-    let mut plan = planned.await?;
+    let (mut plan, is_narrowed) = planned.await?;
 
-    // The caller's rules have been checked for both projects, and an import would refuse any caller with rules.
-    let mut importer = call.without_request();
-    importer.permissions = None;
+    let importer = call.without_request().with_access(ReadAccess::CheckedMove);
     transfer::import_records(importer, std::mem::take(&mut plan.records)).await?;
     let copies = plan.copies.clone();
     let have_arrived = call.read(move |_, rows| Ok(copies.iter().all(|id| rows.resolved(*id).is_some())));
@@ -99,7 +101,8 @@ pub(super) async fn handle(
         return Err(CallError::invalid("project", why));
     }
 
-    for id in plan.originals.iter().filter(|_| !plan.is_exposed) {
+    // The replies that repeat a note stay where they are. They lose its words only if the note now has fewer readers than they have.
+    for id in plan.originals.iter().filter(|_| is_narrowed && !plan.is_exposed) {
         let hidden = Box::pin(crate::rpc::forget::hide_repetitions(call, *id)).await;
         hidden.map_err(CallError::after_a_part)?;
     }

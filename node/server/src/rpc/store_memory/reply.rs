@@ -23,7 +23,7 @@ pub(super) struct CommittedWrite {
     /// Similar memories, from before the write.
     pub(super) near: Vec<Near>,
     pub(super) possibly_outdated: Vec<PossibleDuplicate>,
-    pub(super) has_hidden_words: bool,
+    pub(super) privacy: crate::rpc::forget::Privacy,
     /// `None` if the search for them failed.
     pub(super) nearest: Option<lines::Neighbours>,
 }
@@ -90,7 +90,8 @@ impl CommittedWrite {
             possible_duplicates,
             scope_note,
             rivals: Vec::new(),
-            has_hidden_words: self.has_hidden_words,
+            has_hidden_words: self.privacy.has_hidden_words,
+            lacks_request: self.privacy.lacks_request,
         }
     }
 
