@@ -1,14 +1,19 @@
 #!/usr/bin/env bash
 # usage: [BUGS="apply-twice skip-applied-id ignore-dedupe ack-before-sync remove-before-add"] [CHAOS_SECONDS=20]
-#        [CHAOS_SEEDS="1 2 3"] scripts/planted-bugs.sh
+#        [CHAOS_SEEDS="1 2 3"] [HISTORY_BUGS="move-exposes-history:Leak request-stays:Back request-takes-tasks:Lost"]
+#        scripts/planted-bugs.sh
 # Puts known bugs back, one after the other, and demands that chaos finds each within its seeds; and that the same binary
 # without a bug passes, power cuts included. A harness that finds nothing proves nothing: docs/develop/chaos.md.
+# The history test must likewise find one bug for each of its promises. An empty list of bugs skips its harness.
 set -euo pipefail
 source "$(dirname "$0")/env.sh"
 source "$(dirname "$0")/steps.sh"
 cd "$WAGGLE_ROOT"
 scripts/rocksdb.sh > /dev/null
 source scripts/env.sh
+say "building the history test"
+histories=$(cargo test --workspace --test histories --no-run --message-format json |
+    sed -n 's/.*"executable":"\([^"]*\/histories-[^"]*\)".*/\1/p')
 say "building with planted bugs"
 # The whole workspace, like the tests: with other packages the dependencies get other features, and are built again.
 cargo build --workspace --bins --features waggle-node/planted-bugs
@@ -85,8 +90,18 @@ passes() {
     return 1
 }
 
-step "no bug: passes" 3600 passes || true
-for bug in ${BUGS:-apply-twice skip-applied-id ignore-dedupe ack-before-sync remove-before-add}; do
+# breaks BUG PROMISE   whether the fixed seeds of the history test report that promise
+breaks() {
+    WAGGLE_BIN=$planted/waggle WAGGLE_PLANTED_BUG=$1 HISTORY_SHRINK=0 "$histories" --nocapture fixed_seeds > "$planted/out" 2>&1 || true
+    grep -m 1 "FAILED: $2 " "$planted/out"
+}
+
+bugs=${BUGS-apply-twice skip-applied-id ignore-dedupe ack-before-sync remove-before-add}
+[ -z "$bugs" ] || step "no bug: passes" 3600 passes || true
+for bug in $bugs; do
     step "$bug: is found" 3600 found "$bug" || true
+done
+for bug in ${HISTORY_BUGS-move-exposes-history:Leak request-stays:Back request-takes-tasks:Lost}; do
+    step "${bug%:*}: is found" 3600 breaks "${bug%:*}" "${bug#*:}" || true
 done
 steps_summary

@@ -19,7 +19,7 @@ locked=()
 long_tests='test(kill_nine_leaves_a_tenant_wholly_old_or_wholly_new) or test(a_rolling_restart_of_all_nodes_and_gateways)
     or test(two_clusters_converge_under_faults) or test(shards_that_sleep_take_writes_after)
     or test(no_operator_action_costs_another_site_a_memory) or test(original_model_on_the_portable_kernel)
-    or test(takes_all_its_slots) or test(in_a_long_search) or test(five_thousand_people)'
+    or test(takes_all_its_slots) or test(in_a_long_search) or test(five_thousand_people) or test(new_seeds_keep_the_promises)'
 selected="not ($long_tests)"
 [ -n "${TEST_LONG:-}" ] && selected=$long_tests
 test_log=$(mktemp)

@@ -1,6 +1,6 @@
 //! A company whose projects `hr` and `People Ops` hold marked rows of every kind.
 
-mod calls;
+pub mod calls;
 pub mod sweep;
 
 use crate::server::Dev;

@@ -1,7 +1,10 @@
 //! From what a caller said to a command: ids, reading by the rules, vectors and duplicates. Everything uncertain happens
 //! here, before the proposal. Similarity only suggests possible duplicates; it never merges.
 
+use std::sync::LazyLock;
+
 use uuid::Uuid;
+use waggle_config::runtime::clock::System;
 use waggle_domain::base::id::{EvidenceId, Item, LinkId, MemoryId, PairId, TurnId};
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::statement::Statement;
@@ -26,24 +29,31 @@ pub(crate) const CANDIDATE_THOUSANDTHS: u32 = 850;
 /// Most similar memories that are compared and shown.
 const SIMILAR_MAX: usize = 8;
 
+/// An ID carries its time, and lists and lookups rely on that. So it follows the wall clock where a test has moved that.
+fn new_uuid() -> Uuid {
+    static OFFSET_MS: LazyLock<i64> = LazyLock::new(|| System::new().offset_ms());
+    let id = Uuid::now_v7().as_u128();
+    Uuid::from_u128(id.wrapping_add_signed(i128::from(*OFFSET_MS) << 80))
+}
+
 pub(crate) fn new_memory_id() -> MemoryId {
-    MemoryId::from_uuid(Uuid::now_v7())
+    MemoryId::from_uuid(new_uuid())
 }
 
 pub(crate) fn new_turn_id() -> TurnId {
-    TurnId::from_uuid(Uuid::now_v7())
+    TurnId::from_uuid(new_uuid())
 }
 
 pub(crate) fn new_pair_id() -> PairId {
-    PairId::from_uuid(Uuid::now_v7())
+    PairId::from_uuid(new_uuid())
 }
 
 pub(crate) fn new_link_id() -> LinkId {
-    LinkId::from_uuid(Uuid::now_v7())
+    LinkId::from_uuid(new_uuid())
 }
 
 pub(crate) fn new_evidence_id() -> EvidenceId {
-    EvidenceId::from_uuid(Uuid::now_v7())
+    EvidenceId::from_uuid(new_uuid())
 }
 
 /// A memory that a caller gave as such.
@@ -97,7 +107,7 @@ pub(crate) fn given(given: Given, author: &str, now: Millis, vector: VectorDraft
 pub(crate) fn statement_of(input: &StatementInput<'_>, tags: &[String]) -> Statement {
     let statement = waggle_language::read::read_statement(input);
     if MemoryAttributes::from_tags(tags).is_document() {
-        waggle_formats::vault::documents::as_section(statement)
+        waggle_documents::as_section(statement)
     } else {
         statement
     }

@@ -1,6 +1,6 @@
 //! Only with the cargo feature `planted-bugs`, which no release build takes: known bugs, put back to see that tests find
 //! them. `WAGGLE_PLANTED_BUG` names the one that is on: `apply-twice`, `skip-applied-id`, `ignore-dedupe`, in waggle-store
-//! `ack-before-sync`, or in waggle-node `remove-before-add`.
+//! `ack-before-sync`, or in waggle-node `remove-before-add`, `move-exposes-history`, `request-stays` or `request-takes-tasks`.
 
 use std::sync::OnceLock;
 

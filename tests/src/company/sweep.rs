@@ -33,7 +33,7 @@ pub fn uncovered() -> Result<Vec<String>> {
     known.extend(
         EXEMPT
             .iter()
-            .flat_map(|(_, routes)| routes.split(", "))
+            .flat_map(|(.., routes)| routes.split(", "))
             .map(str::to_owned),
     );
     known.extend(tools.iter().map(|(endpoint, _)| format!("POST {endpoint}")));
@@ -97,7 +97,7 @@ impl Company {
         let mut requests = Vec::new();
         let named = self.rows.iter().map(|rows| (rows, rows.project));
         for (rows, project) in named.chain([(&self.rows[0], "")]) {
-            for (route, query, body, effect) in CALLS {
+            for (route, query, body, effect, _) in CALLS {
                 let takes_project = query.contains("$PROJECT") || body.contains("$PROJECT");
                 let effect = match (project, effect) {
                     ("", _) if *effect == Effect::Changes || !takes_project => continue,

@@ -1,0 +1,84 @@
+//! Random histories of a small company on the real binary, judged by a model of three promises (docs/develop/histories.md).
+#![expect(clippy::print_stdout, reason = "a run reports each seed as it goes")]
+
+mod coverage;
+mod exclusions;
+mod explore;
+mod history;
+mod model;
+mod operations;
+mod readers;
+mod regressions;
+mod servers;
+mod step;
+
+use std::collections::BTreeSet;
+use std::env;
+use std::ops::RangeInclusive;
+
+use anyhow::{Context, Result, ensure};
+
+use crate::operations::OPERATIONS;
+
+/// Failures of one run that are shrunk. Each takes up to a minute.
+const SHRUNK_MAX: usize = 3;
+
+fn setting(name: &str) -> Option<String> {
+    env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+/// Fails if a promise is broken, or if an operation never succeeded.
+fn run(seeds: RangeInclusive<u64>) -> Result<()> {
+    let shrunk_max = setting("HISTORY_SHRINK").map_or(Ok(SHRUNK_MAX), |count| count.parse())?;
+    let mut unused = BTreeSet::from_iter(OPERATIONS.iter().map(|operation| operation.name));
+    let mut failed = 0;
+    for seed in seeds {
+        let run = explore::explore(seed).with_context(|| format!("seed {seed}"))?;
+        let sites = run.sites();
+        unused.retain(|name| !run.done.contains_key(name));
+        let digest = ring::digest::digest(&ring::digest::SHA256, run.log.as_bytes());
+        println!(
+            "seed {seed}: {} steps, digest {:02x?}",
+            run.steps.len(),
+            &digest.as_ref()[..4]
+        );
+        let failures = run.failures.clone();
+        drop(run);
+        // Words that fail after the same step are one failure.
+        let mut seen = BTreeSet::new();
+        for failure in failures
+            .iter()
+            .filter(|one| seen.insert((one.promise, one.steps.len())))
+        {
+            if let Some(fault) = exclusions::explaining(sites, failure).filter(|_| setting("HISTORY_ALL").is_none()) {
+                println!("seed {seed} met a known fault: {fault}");
+                continue;
+            }
+            failed += 1;
+            let shown = match failed <= shrunk_max {
+                true => explore::shrink(sites, failure)?,
+                false => failure.with_likely_steps(),
+            };
+            println!("seed {seed} FAILED: {}", shown.describe(sites));
+        }
+    }
+    ensure!(failed == 0, "{failed} failures are printed above");
+    ensure!(unused.is_empty(), "these operations never succeeded: {unused:?}");
+    Ok(())
+}
+
+#[test]
+fn fixed_seeds_keep_the_promises() -> Result<()> {
+    run(1..=32)
+}
+
+/// `HISTORY_SEEDS=FIRST-LAST` repeats a run.
+#[test]
+fn new_seeds_keep_the_promises() -> Result<()> {
+    let Some(seeds) = setting("HISTORY_SEEDS") else {
+        let first = jiff::Timestamp::now().as_second().unsigned_abs();
+        return run(first..=first + 99);
+    };
+    let (first, last) = seeds.split_once('-').unwrap_or((&seeds, &seeds));
+    run(first.parse()?..=last.parse()?)
+}

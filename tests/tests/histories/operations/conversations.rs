@@ -1,0 +1,258 @@
+//! Conversations with an agent. It acts first, and the exchange is recorded at once or after other steps, so that they overlap.
+
+use anyhow::{Context, Result};
+use serde_json::json;
+
+use super::{notes, removal};
+use crate::history::{DoesNotApply, History, applies_if};
+use crate::model::{Fate, Form, Mark, Statement};
+use crate::step::Step;
+
+pub(crate) struct Conversation {
+    /// The step that began it.
+    step: Step,
+    began: jiff::Timestamp,
+    prompt: Vec<String>,
+    answer: Vec<String>,
+    /// The name of the note that its user asked for.
+    asked_for: Option<String>,
+}
+
+/// The item of the exchange that a step begins, which is also the ID of its session.
+fn exchange_of(step: u32) -> String {
+    format!("conversation-of-step-{step}")
+}
+
+impl Conversation {
+    fn begin(history: &History, step: &Step) -> Result<Self> {
+        applies_if(history.model.writes(step.who, step.project))?;
+        Ok(Self {
+            step: step.clone(),
+            began: history.servers.now(),
+            prompt: Vec::new(),
+            answer: Vec::new(),
+            asked_for: None,
+        })
+    }
+
+    /// The letters before `m` are the user's. A sentence has the word of the statement that it tells of, or a new one.
+    fn say(&mut self, history: &mut History, letter: char, told: Option<(&Statement, String)>, marks: &[Mark]) {
+        let mut said = history.invent(letter, Form::Said, self.step.project, self.step.who);
+        said.item = exchange_of(self.step.number);
+        said.marks = [marks, &[history.model.new_mark(Fate::Unrecorded, None)]].concat();
+        said.text = format!("Apart from that, {}.", said.text);
+        if let Some((statement, text)) = told {
+            said.word.clone_from(&statement.word);
+            said.key.clone_from(&statement.key);
+            said.text = text;
+        }
+        let message = if letter < 'm' {
+            &mut self.prompt
+        } else {
+            &mut self.answer
+        };
+        message.push(said.text.clone());
+        history.model.statements.push(said);
+    }
+
+    /// Adds work that has nothing to do with any note. Its answer names its subject.
+    fn add_task(&mut self, history: &mut History) {
+        let task = history.invent('d', Form::Said, self.step.project, self.step.who);
+        let result = history.invent('p', Form::Said, self.step.project, self.step.who);
+        self.say(history, 'd', None, &[]);
+        let answer = format!("Apart from that, {}.", task.text.replace(&task.word, &result.word));
+        self.say(
+            history,
+            'p',
+            Some((
+                &Statement {
+                    key: task.key,
+                    ..result
+                },
+                answer,
+            )),
+            &[],
+        );
+    }
+
+    fn end(self, history: &mut History) -> Result<()> {
+        if self.step.has("later") {
+            history.conversations.insert(self.step.number, self);
+            return Ok(());
+        }
+        self.record(history)
+    }
+
+    fn record(self, history: &mut History) -> Result<()> {
+        let Step {
+            who, project, number, ..
+        } = self.step;
+        let session = exchange_of(number);
+        let prompt = self.prompt.join(" ");
+        let answer = self.answer.join(" ") + " Done.";
+        let mut body = json!({"project": history.name_of(who, project), "session_id": session});
+        if self.step.has("hooks") {
+            body["agent_id"] = json!("codex");
+            body["messages"] = json!([
+                {"role": "user", "content": prompt, "message_id": "prompt", "timestamp": self.began.to_string()},
+                {"role": "assistant", "content": answer, "message_id": "answer", "timestamp": history.servers.now().to_string()},
+            ]);
+            history.call(who, "POST /api/transcripts/handoff?episodes=true", &body)?;
+        } else {
+            body["user_message"] = json!(prompt);
+            body["assistant_response"] = json!(answer);
+            history.agent(who, "observe_conversation", body)?;
+        }
+        let recorded = |one: &mut Statement| one.marks.retain(|mark| mark.fate != Fate::Unrecorded);
+        history.model.change(|one| one.item == session, recorded);
+
+        let asked_for = self.asked_for.and_then(|name| history.model.named(&name).cloned());
+        if let Some(mut note) =
+            asked_for.filter(|note| !note.marks.is_empty() && !history.model.exposes(note.home, project))
+        {
+            let why =
+                "an exchange that arrives after its note has changed cannot be told from a user who says it again";
+            note.name = format!("{number}z");
+            note.item.clone_from(&note.name);
+            note.home = project;
+            note.marks = vec![history.model.new_mark(Fate::Expired, Some(why))];
+            history.model.statements.push(note);
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn finish(history: &mut History, step: &Step) -> Result<()> {
+    let number = step.target.as_deref().unwrap_or_default().parse()?;
+    let conversation = history.conversations.remove(&number).context(DoesNotApply)?;
+    applies_if(history.model.writes(conversation.step.who, conversation.step.project))?;
+    conversation.record(history)
+}
+
+/// Records every conversation that is going on, as happens before days pass or a tenant is replaced.
+pub(super) fn finish_all(history: &mut History) -> Result<()> {
+    while let Some((_, conversation)) = history.conversations.pop_first() {
+        if history.model.writes(conversation.step.who, conversation.step.project) {
+            conversation.record(history)?;
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn talk(history: &mut History, step: &Step) -> Result<()> {
+    let mut conversation = Conversation::begin(history, step)?;
+    conversation.add_task(history);
+    conversation.end(history)
+}
+
+/// An answer that repeats a statement. It has no verb, so that no second note is extracted from it.
+fn echo(text: &str) -> String {
+    format!("So {}!", text.replace(" needs ", ", "))
+}
+
+/// The product extracts a note from the user's sentence.
+pub(super) fn decide(history: &mut History, step: &Step) -> Result<()> {
+    let mut conversation = Conversation::begin(history, step)?;
+    let mut note = history.invent('a', Form::Note, step.project, step.who);
+    note.extracted_from = Some(exchange_of(step.number));
+    conversation.say(
+        history,
+        'b',
+        Some((&note, format!("We decided that {}.", note.text))),
+        &[],
+    );
+    conversation.say(history, 'n', Some((&note, echo(&note.text))), &[]);
+    conversation.add_task(history);
+    conversation.end(history)?;
+    history.model.statements.push(note);
+    Ok(())
+}
+
+fn request_to_note(text: &str) -> String {
+    format!("Keep in mind that {text}.")
+}
+
+/// The exchange in which a user asked for a note's wording. It must not tell a private note to more readers.
+fn tell_of_note(history: &mut History, mut conversation: Conversation, note: &Statement) -> Result<()> {
+    conversation.asked_for = Some(note.name.clone());
+    let model = &history.model;
+    let mut marks = Vec::new();
+    if model.exposes(note.home, conversation.step.project) {
+        marks.push(model.new_mark(Fate::Hidden, None));
+    } else if model.is_private(note.home) && note.home != conversation.step.project {
+        marks.push(model.new_mark(
+            Fate::Hidden,
+            Some("the conversation's project may get more readers later"),
+        ));
+    }
+    conversation.say(history, 'b', Some((note, request_to_note(&note.text))), &marks);
+    conversation.say(history, 'n', Some((note, echo(&note.text))), &marks);
+    conversation.add_task(history);
+    conversation.end(history)
+}
+
+pub(super) fn remember(history: &mut History, step: &Step) -> Result<()> {
+    let conversation = Conversation::begin(history, step)?;
+    let note = history.invent('a', Form::Note, notes::home_of(history, step)?, step.who);
+    notes::write(history, step, &note, json!({"request": request_to_note(&note.text)}))?;
+    tell_of_note(history, conversation, &note)
+}
+
+pub(super) fn correct(history: &mut History, step: &Step) -> Result<()> {
+    let conversation = Conversation::begin(history, step)?;
+    let note = notes::reword(history, step, Some(request_to_note))?;
+    tell_of_note(history, conversation, &note)
+}
+
+pub(super) fn forget(history: &mut History, step: &Step) -> Result<()> {
+    let mut conversation = Conversation::begin(history, step)?;
+    let note = history.target(step)?;
+    let request = match step.has("verbatim") {
+        true => format!("Forget that {}.", note.text),
+        false => format!("Kindly scrap whatever concerns {}.", note.word),
+    };
+    let arguments =
+        json!({"node_id": history.id_of(step.who, &note)?, "reason": "asked_to_forget", "request": request});
+    removal::delete_by(history, step, &note, |history| {
+        history.agent(step.who, "delete_node", arguments)
+    })?;
+
+    // The user wants it gone from all that they said, and the request says it once more.
+    let hidden = Mark {
+        depends_on: Some(note.item.clone()),
+        ..history.model.new_mark(Fate::Hidden, None)
+    };
+    let is_own = |one: &Statement| one.form == Form::Said && one.author == step.who && !one.has(Fate::Unrecorded);
+    let writable = history.model.clone();
+    let repeats = |one: &Statement| one.text.contains(&note.text) && writable.writes(step.who, one.home);
+    history.model.add_mark(|one| is_own(one) && repeats(one), &hidden);
+    let mut marks = vec![hidden];
+    if note.was_private {
+        let why = "the words of a private note may stay hidden after an undo";
+        marks.push(history.model.new_mark(Fate::Hidden, Some(why)));
+    }
+    conversation.say(history, 'b', Some((&note, request)), &marks);
+    if step.has("with-task") {
+        conversation.add_task(history);
+    } else {
+        conversation.say(
+            history,
+            'n',
+            Some((&note, format!("I no longer know of {}.", note.word))),
+            &marks,
+        );
+    }
+    conversation.end(history)
+}
+
+/// During a task, the agent deletes a note that it finds outdated. Nobody asked to remove the task.
+pub(super) fn drop_stale(history: &mut History, step: &Step) -> Result<()> {
+    let mut conversation = Conversation::begin(history, step)?;
+    let note = history.target(step)?;
+    let arguments = json!({"node_id": history.id_of(step.who, &note)?, "reason": "wrong_or_outdated"});
+    removal::delete_by(history, step, &note, |history| {
+        history.agent(step.who, "delete_node", arguments)
+    })?;
+    conversation.add_task(history);
+    conversation.end(history)
+}

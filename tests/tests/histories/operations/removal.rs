@@ -1,0 +1,166 @@
+//! Deleting, clearing and the trash.
+
+use anyhow::{Context, Result};
+use serde_json::json;
+
+use crate::history::{DoesNotApply, History, applies_if};
+use crate::model::{ADMIN, Fate, Form, Mark, Model, REMOTE, Statement, Who};
+use crate::step::Step;
+
+fn newest_batch(history: &History, who: Who) -> Result<u64> {
+    let trash = history.servers.get(&history.callers[who], "/api/trash")?;
+    let items = trash["items"].as_array().context("the items of the trash")?;
+    Ok(items
+        .iter()
+        .filter_map(|item| item["batch"].as_u64())
+        .max()
+        .unwrap_or(0))
+}
+
+/// Makes a call, and keeps the batch that it puts into the trash for an undo.
+fn to_trash<T>(history: &mut History, who: Who, call: impl FnOnce(&History) -> Result<T>) -> Result<()> {
+    let before = newest_batch(history, who)?;
+    call(history)?;
+    let batch = newest_batch(history, who)?;
+    if batch > before {
+        history.batches.insert(history.model.step, (who, batch));
+    }
+    Ok(())
+}
+
+/// A deleted note takes its words from the exchange that it came from.
+pub(super) fn hide_repetitions(model: &mut Model, item: &str) {
+    for wording in model.of_item(item) {
+        let repeats = |one: &Statement| one.form == Form::Said && one.word == wording.word;
+        let is_origin = |one: &Statement| wording.extracted_from.as_ref() == Some(&one.item);
+        let mut hidden = Mark {
+            depends_on: Some(item.to_owned()),
+            ..model.new_mark(Fate::Hidden, None)
+        };
+        model.add_mark(|one| repeats(one) && is_origin(one), &hidden);
+        hidden.doubt = Some("another exchange says the same, and whoever deletes is shown it and decides");
+        model.add_mark(|one| repeats(one) && !is_origin(one), &hidden);
+    }
+}
+
+pub(super) fn delete_by<T>(
+    history: &mut History,
+    step: &Step,
+    note: &Statement,
+    call: impl FnOnce(&History) -> Result<T>,
+) -> Result<()> {
+    to_trash(history, step.who, |history| {
+        history.permitted(step.who, note.home, call(history))
+    })?;
+    history.model.mark(|one| one.item == note.item, Fate::Deleted, None);
+    hide_repetitions(&mut history.model, &note.item);
+    Ok(())
+}
+
+/// As a person does in Studio.
+pub(super) fn delete(history: &mut History, step: &Step) -> Result<()> {
+    let note = history.target(step)?;
+    let route = format!("DELETE /api/graph/nodes/{}", history.id_of(step.who, &note)?);
+    delete_by(history, step, &note, |history| {
+        history.call(step.who, &route, &json!({}))
+    })
+}
+
+/// An exchange takes along the note that was extracted from it.
+fn remove_exchange(model: &mut Model, exchange: &str) {
+    model.mark(|one| one.item == exchange, Fate::Deleted, None);
+    let words = Vec::from_iter(model.of_item(exchange).into_iter().map(|said| said.word));
+    let elsewhere = model
+        .statements
+        .iter()
+        .filter(|one| one.name.contains('.') && words.contains(&one.word));
+    let moved = Vec::from_iter(elsewhere.map(|one| one.item.clone()));
+    let why = "a note that has moved still came from the conversation";
+    model.mark(|one| moved.contains(&one.item), Fate::Deleted, Some(why));
+    let extracted = model
+        .statements
+        .iter()
+        .find(|one| one.extracted_from.as_deref() == Some(exchange));
+    if let Some(note) = extracted.cloned() {
+        let doubt = (!note.marks.is_empty()).then_some("somebody has worked on the note since, and may want it kept");
+        model.mark(|one| one.item == note.item, Fate::Deleted, doubt);
+        hide_repetitions(model, &note.item);
+    }
+}
+
+pub(super) fn delete_exchange(history: &mut History, step: &Step) -> Result<()> {
+    let said = history.target(step)?;
+    let arguments = json!({"node_id": history.id_of(step.who, &said)?, "reason": "wrong_or_outdated"});
+    to_trash(history, step.who, |history| {
+        history.permitted(step.who, said.home, history.agent(step.who, "delete_node", arguments))
+    })?;
+    remove_exchange(&mut history.model, &said.item);
+    Ok(())
+}
+
+pub(super) fn clear_session(history: &mut History, step: &Step) -> Result<()> {
+    let said = history.target(step)?;
+    let arguments = json!({"session_id": said.item, "confirm": true});
+    to_trash(history, step.who, |history| {
+        history.permitted(
+            step.who,
+            said.home,
+            history.call(step.who, "POST /api/tools/clear_session", &arguments),
+        )
+    })?;
+    remove_exchange(&mut history.model, &said.item);
+    Ok(())
+}
+
+pub(super) fn clear_project(history: &mut History, step: &Step) -> Result<()> {
+    applies_if(
+        history
+            .model
+            .statements
+            .iter()
+            .any(|one| one.home == step.project && one.marks.is_empty()),
+    )?;
+    let arguments = json!({"project": history.name_of(ADMIN, step.project), "confirm": true});
+    to_trash(history, ADMIN, |history| {
+        history.call(ADMIN, "POST /api/tools/clear_project", &arguments)
+    })?;
+    history.model.mark(|one| one.home == step.project, Fate::Cleared, None);
+    Ok(())
+}
+
+pub(super) fn undo(history: &mut History, step: &Step) -> Result<()> {
+    let number = step.target.as_deref().unwrap_or_default().parse()?;
+    let (who, batch) = history.batches.remove(&number).context(DoesNotApply)?;
+    let model = &history.model;
+    let is_its = |mark: &Mark| mark.step == number && mark.fate != Fate::Hidden;
+    let removed = Vec::from_iter(model.statements.iter().filter(|one| one.marks.iter().any(is_its)));
+    applies_if(removed.iter().all(|one| model.writes(who, one.home)))?;
+    history.call(who, "POST /api/trash/restore", &json!({"batch": batch}))?;
+    history.model.undo(number);
+    Ok(())
+}
+
+pub(super) fn purge(model: &mut Model) {
+    let is_removal = |mark: &Mark| matches!(mark.fate, Fate::Deleted | Fate::Cleared);
+    let purge = |statement: &mut Statement| {
+        for mark in statement.marks.iter_mut().filter(|mark| is_removal(mark)) {
+            mark.is_purged = true;
+        }
+    };
+    model.change(|one| one.marks.iter().any(is_removal), purge);
+}
+
+pub(super) fn empty_trash(history: &mut History, _: &Step) -> Result<()> {
+    applies_if(!history.batches.is_empty() && !history.callers.contains_key(REMOTE))?;
+    history.call(ADMIN, "POST /api/trash/empty", &json!({"confirm": true}))?;
+    history.batches.clear();
+    purge(&mut history.model);
+    if history.has_restarted {
+        let why = "after a restart only the trash has the words that a request may repeat";
+        history.model.change(
+            |one| one.has(Fate::Unrecorded),
+            |one| one.doubt_marks(&[Fate::Hidden], why),
+        );
+    }
+    Ok(())
+}

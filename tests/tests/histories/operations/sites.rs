@@ -1,0 +1,82 @@
+//! A second site, which shares two projects with their conversations.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::Result;
+
+use crate::history::{History, applies_if, site_of};
+use crate::model::{ADMIN, CROSSING, Fate, Statement};
+use crate::step::Step;
+
+/// The name by which each site knows the other.
+const PEERS: [&str; 2] = ["b", "a"];
+
+impl History {
+    pub(crate) fn join_sites(&self) -> Result<()> {
+        let sites = [self.servers.site(0)?, self.servers.site(1)?];
+        self.servers.wait(sites[0].join(&sites[1], None))?;
+        for (site, peer) in sites.iter().zip(PEERS) {
+            for project in CROSSING {
+                self.servers
+                    .wait(site.run(&format!("share {peer} {project} --turns --tenant-id dev")))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until both sites have everything. During an outage, it notes what both have changed.
+    pub(crate) fn after_step_at_a_site(&mut self, step: &Step) -> Result<()> {
+        let Some(changes) = &mut self.outage else {
+            // What arrives may cause an answer, such as a conflict.
+            for site in [0, 1, 0] {
+                self.servers.wait(self.servers.site(site)?.delivered_to(PEERS[site]))?;
+            }
+            return Ok(());
+        };
+        // A move changes no text, so it conflicts with nothing.
+        if step.operation.name == "move" {
+            return Ok(());
+        }
+        let site = match step.operation.name {
+            "undo" | "finish" => None,
+            "clear_project" => Some(site_of(ADMIN)),
+            _ => Some(site_of(step.who)),
+        };
+        let mut contested = BTreeSet::new();
+        for statement in self
+            .model
+            .statements
+            .iter()
+            .filter(|one| one.steps.contains(&step.number))
+        {
+            let sites = changes.entry(statement.word.clone()).or_default();
+            sites.extend(site.map_or(0..2, |site| site..site + 1));
+            if sites.len() > 1 {
+                contested.insert(statement.word.clone());
+            }
+        }
+        let why = "both sites changed it without knowing of the other, and either may win";
+        let all = self.model.statements.iter().filter(|one| contested.contains(&one.word));
+        let items = BTreeSet::from_iter(all.map(|one| one.item.clone()));
+        let is_contested =
+            |one: &Statement| items.contains(&one.item) || one.steps.contains(&step.number) && !items.is_empty();
+        let fates = [Fate::Reworded, Fate::Ended, Fate::Hidden, Fate::Deleted, Fate::Cleared];
+        self.model.change(is_contested, |one| one.doubt_marks(&fates, why));
+        self.model.mark(is_contested, Fate::Deleted, Some(why));
+        Ok(())
+    }
+}
+
+pub(super) fn disconnect(history: &mut History, _: &Step) -> Result<()> {
+    applies_if(history.has_second_site() && history.outage.is_none())?;
+    history.servers.wait(history.servers.site(0)?.run("pause b"))?;
+    history.outage = Some(BTreeMap::new());
+    Ok(())
+}
+
+pub(super) fn reconnect(history: &mut History, _: &Step) -> Result<()> {
+    applies_if(history.outage.is_some())?;
+    history.servers.wait(history.servers.site(0)?.run("resume b"))?;
+    history.outage = None;
+    Ok(())
+}

@@ -1,0 +1,222 @@
+//! A folder of pages for each project, which is imported as a source after every change.
+
+use std::collections::BTreeMap;
+use std::fs;
+
+use anyhow::{Context, Result};
+
+use crate::history::{DoesNotApply, History, applies_if};
+use crate::model::{Fate, Form, Home, Mark, Model, Statement};
+use crate::step::Step;
+
+#[derive(Clone)]
+struct Section {
+    /// The statement that the file has, whatever happened to it on the server.
+    statement: Statement,
+    heading: String,
+    page: String,
+    is_table: bool,
+    /// The number in the cell or sentence beside the statement.
+    room: u32,
+    /// Its page has left the folder.
+    is_dropped: bool,
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct Folder(Vec<Section>);
+
+impl Folder {
+    pub(crate) fn has(&self, statement: &Statement) -> bool {
+        self.0.iter().any(|section| section.statement.name == statement.name)
+    }
+
+    fn pages(&self) -> BTreeMap<String, String> {
+        let mut pages = BTreeMap::from([("index.md".to_owned(), "# Index\n\nWelcome.\n".to_owned())]);
+        for section in self.0.iter().filter(|section| !section.is_dropped) {
+            let Section { heading, room, .. } = section;
+            let text = &section.statement.text;
+            *pages.entry(section.page.clone()).or_default() += &match section.is_table {
+                true => format!("## {heading}\n\n| Task | Room |\n|---|---|\n| {text} | {room} |\n\n"),
+                false => format!("## {heading}\n\nNow {text}. Ask in room {room}.\n\n"),
+            };
+        }
+        pages
+    }
+}
+
+/// The items of some sections, and the notes that replaced them.
+fn with_corrections(model: &Model, item: &str) -> Vec<String> {
+    let mut items = vec![item.to_owned()];
+    for mark in model.of_item(item).iter().flat_map(|one| &one.marks) {
+        if let Some(successor) = mark.depends_on.as_deref().filter(|_| mark.fate == Fate::Ended) {
+            items.extend(with_corrections(model, successor));
+        }
+    }
+    items
+}
+
+/// The steps of these marks are 0, so that no undo takes them for its own.
+fn leave_source(model: &mut Model, item: &str) {
+    let mut mark = Mark {
+        step: 0,
+        ..model.new_mark(Fate::Cleared, None)
+    };
+    model.add_mark(|one| one.item == item, &mark);
+    mark.doubt = Some("a correction may end with the section that it corrected");
+    let items = with_corrections(model, item);
+    model.add_mark(|one| items[1..].contains(&one.item), &mark);
+}
+
+/// Importing a page asks for it again, unless a person has deleted or erased that very section.
+fn return_to_source(model: &mut Model, item: &str) {
+    let is_cleared = |mark: &Mark| mark.fate == Fate::Cleared;
+    let removals = Vec::from_iter(
+        model
+            .of_item(item)
+            .into_iter()
+            .flat_map(|one| one.marks)
+            .filter(is_cleared),
+    );
+    if removals.is_empty() {
+        return;
+    }
+    if removals.iter().all(|mark| mark.step == 0 && !mark.is_purged) {
+        model.change(|one| one.item == item, |one| one.marks.retain(|mark| !is_cleared(mark)));
+        return;
+    }
+    let why = "after its corrections were cleared with it, a section starts again from its file";
+    let start_again = |one: &mut Statement| one.doubt_marks(&[Fate::Cleared, Fate::Ended, Fate::Reworded], why);
+    model.change(|one| one.item == item, start_again);
+}
+
+fn import(history: &mut History, step: &Step, project: Home, folder: Folder) -> Result<()> {
+    applies_if(history.model.writes(step.who, project))?;
+    let path = history.servers.path("wiki");
+    if path.exists() {
+        fs::remove_dir_all(&path)?;
+    }
+    fs::create_dir(&path)?;
+    for (name, text) in folder.pages() {
+        fs::write(path.join(name), text)?;
+    }
+    let name = history.name_of(step.who, project);
+    history.command(
+        step.who,
+        &format!("import --documents --project {name} --source wiki --yes wiki"),
+    )?;
+    let model = &mut history.model;
+    for Section {
+        statement, is_dropped, ..
+    } in &folder.0
+    {
+        if model.named(&statement.name).is_none() {
+            model.statements.push(statement.clone());
+        }
+        model.change(|one| one.item == statement.item, |_| {});
+        match is_dropped {
+            true => leave_source(model, &statement.item),
+            false => return_to_source(model, &statement.item),
+        }
+    }
+    history.folders.insert(project, folder);
+    Ok(())
+}
+
+/// The step's section, with its folder and its position there.
+fn section_of(history: &mut History, step: &Step) -> Result<(Statement, Folder, usize)> {
+    let statement = history.target(step)?;
+    let folder = history.folders[statement.home].clone();
+    let position = folder
+        .0
+        .iter()
+        .position(|section| section.statement.name == statement.name);
+    Ok((statement, folder, position.context(DoesNotApply)?))
+}
+
+pub(super) fn add_page(history: &mut History, step: &Step) -> Result<()> {
+    let mut folder = history.folders.get(step.project).cloned().unwrap_or_default();
+    for letter in ['a', 'b'] {
+        folder.0.push(Section {
+            statement: history.invent(letter, Form::Section, step.project, step.who),
+            heading: format!("Part {}{letter}", step.number),
+            page: format!("page-{}.md", step.number),
+            is_table: letter == 'b',
+            room: step.number,
+            is_dropped: false,
+        });
+    }
+    import(history, step, step.project, folder)
+}
+
+pub(super) fn import_again(history: &mut History, step: &Step) -> Result<()> {
+    let (statement, folder, _) = section_of(history, step)?;
+    import(history, step, statement.home, folder)
+}
+
+pub(super) fn change_page(history: &mut History, step: &Step) -> Result<()> {
+    let (old, mut folder, position) = section_of(history, step)?;
+    applies_if(!folder.0[position].is_dropped)?;
+    let page = folder.0[position].page.clone();
+    let new_page = format!("page-{}.md", step.number);
+    if step.has("rewrite") {
+        folder.0[position].statement = history.invent('a', Form::Section, old.home, step.who);
+        folder.0[position].statement.item.clone_from(&old.item);
+    } else if step.has("change-beside") {
+        folder.0[position].room = step.number + 100;
+    } else if step.has("move-section") {
+        folder.0[position].page = new_page;
+    } else {
+        for section in folder.0.iter_mut().filter(|section| section.page == page) {
+            section.page.clone_from(&new_page);
+        }
+    }
+    let filed = folder.0[position].statement.name.clone();
+    import(history, step, old.home, folder)?;
+
+    let model = &mut history.model;
+    if step.has("rewrite") || step.has("change-beside") {
+        let why = "a source that changes a corrected or deleted section says something new, which wins";
+        let items = with_corrections(model, &old.item);
+        model.mark(
+            |one| items.contains(&one.item) && one.name != old.name && one.name != filed,
+            Fate::Expired,
+            Some(why),
+        );
+        if step.has("rewrite") {
+            model.mark(|one| one.name == old.name, Fate::Reworded, None);
+            if old.has(Fate::Cleared) || old.has(Fate::Deleted) {
+                let why = "an undo or the new text brings a removed section back, with the old text as its own or in its history";
+                model.change(
+                    |one| one.name == old.name,
+                    |one| one.doubt_marks(&[Fate::Cleared, Fate::Reworded], why),
+                );
+            }
+        } else {
+            let fates = [Fate::Reworded, Fate::Ended, Fate::Deleted];
+            model.change(|one| one.name == old.name, |one| one.doubt_marks(&fates, why));
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn drop_or_return_page(history: &mut History, step: &Step) -> Result<()> {
+    let (statement, mut folder, position) = section_of(history, step)?;
+    let page = folder.0[position].page.clone();
+    for section in folder.0.iter_mut().filter(|section| section.page == page) {
+        section.is_dropped = !section.is_dropped;
+    }
+    import(history, step, statement.home, folder)
+}
+
+pub(super) fn remove_source(history: &mut History, step: &Step) -> Result<()> {
+    let (statement, folder, _) = section_of(history, step)?;
+    let command = format!(
+        "source remove wiki --project {}",
+        history.name_of(step.who, statement.home)
+    );
+    history.permitted(step.who, statement.home, history.command(step.who, &command))?;
+    for section in &folder.0 {
+        leave_source(&mut history.model, &section.statement.item);
+    }
+    Ok(())
+}
