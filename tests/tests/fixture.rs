@@ -42,7 +42,14 @@ impl Fixture {
     pub(crate) fn run(&self, dev: &Dev, words: &str) -> Result<String> {
         let url = dev.ready["mcp_url"].as_str().context("mcp_url")?;
         let key = self.recorded["admin_key"].as_str().context("admin_key")?;
-        self.run_with(words, &[("WAGGLE_URL", url), ("WAGGLE_KEY", key)])
+        self.run_with(
+            words,
+            &[
+                ("WAGGLE_URL", url),
+                ("WAGGLE_ADMIN_URL", &dev.admin_url),
+                ("WAGGLE_KEY", key),
+            ],
+        )
     }
 
     /// Runs a command that works on the fixture's directories.

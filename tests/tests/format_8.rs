@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, Result};
 use serde_json::json;
+use waggle_tests::company::{Caller, text};
 use waggle_tests::operator::Operator;
 use waggle_tests::server::Dev;
 use waggle_tests::site::Site;
@@ -84,7 +85,9 @@ async fn released_data_opens_whole_and_its_source_keeps_its_corrections() -> Res
     let dev = fixture.start("data")?;
     assert_whole(&fixture, &dev, true).await?;
     let admin = fixture.person(&dev, "admin_key")?;
-    let projects = admin.get("/api/admin/projects", "").await?;
+    let mut caller = Caller::operator(&dev)?;
+    caller.key = text(&fixture.recorded, "/admin_key").to_owned();
+    let projects = caller.get("/api/admin/projects").await?;
     assert_kept(&fixture.recorded["projects"], &projects["projects"]);
 
     // Each name of the command keeps the table that a pipe got when that name was released.
