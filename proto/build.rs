@@ -55,6 +55,9 @@ fn main() -> io::Result<()> {
         }
         for message in [
             "DocumentSource",
+            "EditedProjects",
+            "ProjectEdits",
+            "Federation.Decisions",
             "EmbedRequest.Passages",
             "Federation.Erased",
             "Federation.Obstacle",

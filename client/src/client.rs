@@ -17,7 +17,7 @@ mod url;
 use std::env;
 use std::fs::File;
 use std::future::Future;
-use std::io::Write;
+use std::io::{IsTerminal as _, Write};
 use std::path::Path;
 use std::time::Duration;
 
@@ -38,6 +38,8 @@ pub(crate) use sign_in::SignIn;
 pub(crate) use url::check_scheme;
 pub use url::{is_loopback, without_mcp};
 
+pub(crate) const REPOSITORY_HEADER: &str = "waggle-repository";
+pub(crate) const ENTERED_HEADER: &str = "waggle-entered";
 /// As long as a gateway lets a whole graph go in or out, and a little more.
 const TRANSFER_TIME_MAX: Duration = Duration::from_secs(620);
 
@@ -68,6 +70,17 @@ impl Client {
             .headers
             .extend(names.into_iter().map(|name| (header, percent(name))));
         client
+    }
+
+    /// The same client for results that are recorded in a repository. They then have nothing of any other restricted project.
+    pub(crate) fn recorded_in(&self, repository: Option<&str>) -> Self {
+        self.naming_projects(REPOSITORY_HEADER, repository)
+    }
+
+    /// See [`ClientArgs::for_reading`].
+    pub(crate) fn for_reading(&self) -> Self {
+        let repository = crate::bridge::recorded_in().filter(|_| !std::io::stdout().is_terminal());
+        self.recorded_in(repository.as_deref())
     }
 
     pub fn get(&self, path: &str) -> Result<Value> {

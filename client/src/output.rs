@@ -175,6 +175,15 @@ pub fn decode<T: serde::de::DeserializeOwned>(response: &Value) -> anyhow::Resul
     T::deserialize(response).map_err(|error| anyhow::anyhow!("the gateway's response is malformed: {error}"))
 }
 
+/// The field of a record that has the name by which people know its project.
+pub(crate) fn project_field(record: &Value) -> &'static str {
+    if record["shown_name"].is_string() {
+        "shown_name"
+    } else {
+        "project"
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -49,11 +49,6 @@ pub fn peers(client: &Client) -> Vec<Peer> {
     of_response(client.get(SITES).or_else(|_| client.get(TEAM_SITES)))
 }
 
-/// Those that have rules for a tenant.
-pub(crate) fn of_tenant(client: &Client, tenant: &str) -> Vec<Peer> {
-    of_response(client.get(&format!("{TEAM_SITES}?tenant_id={tenant}")))
-}
-
 fn of_response(response: anyhow::Result<Value>) -> Vec<Peer> {
     let overview = response
         .ok()

@@ -22,6 +22,7 @@ pub(crate) struct Memory {
     pub(crate) deleted: bool,
     pub(crate) conflicts: Vec<Conflict>,
     pub(crate) project: String,
+    pub(crate) shown_name: Option<String>,
     /// Of a document's section.
     pub(crate) source_name: String,
     pub(crate) superseded_by: String,
@@ -79,6 +80,7 @@ pub(crate) struct Turn {
     pub(crate) written_as: String,
     pub(crate) context: bool,
     pub(crate) project: String,
+    pub(crate) shown_name: Option<String>,
 }
 
 #[derive(Default, Deserialize)]
@@ -210,6 +212,7 @@ pub(crate) struct Me {
     pub(crate) person: PersonName,
     pub(crate) kind: String,
     pub(crate) personal_project: Option<String>,
+    pub(crate) restricted_projects: Vec<String>,
     pub(crate) key_expires_at: Option<String>,
     pub(crate) warnings: Vec<String>,
 }

@@ -8,11 +8,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use toml::{Table, Value};
 use waggle_domain::cluster::placement::repair::is_in_place;
 use waggle_domain::governance::policy::{Pattern, Policies, Policy};
+use waggle_domain::governance::projects::PROJECTS_MAX;
 use waggle_domain::governance::repositories;
 use waggle_domain::graph::transcript::settings;
 
 /// The largest policy file. As a JSON string it fits in the body of an admin request.
-pub const FILE_BYTES_MAX: usize = 30 << 10;
+pub const FILE_BYTES_MAX: usize = 1 << 20;
+/// Of all lists but those of projects, because every call copies them.
+const OTHER_TEXT_BYTES_MAX: usize = 30 << 10;
 const LIST_ITEMS_MAX: usize = 64;
 const LIST_ITEM_BYTES_MAX: usize = 1_024;
 const TEN_YEARS: i64 = 315_360_000;
@@ -195,6 +198,21 @@ fn parse_table(document: &Table, owner: Owner) -> Result<PolicyFile, Vec<String>
         let problem = format!("the file has {count} values; the limit is {}", Policy::VALUES_MAX);
         parser.problems.push(problem);
     }
+    let others = parser
+        .file
+        .policy
+        .texts
+        .iter()
+        .filter(|(name, _)| !name.starts_with(repositories::SECTION));
+    let bytes: usize = others
+        .flat_map(|(_, values)| values.values().flatten())
+        .map(String::len)
+        .sum();
+    if bytes > OTHER_TEXT_BYTES_MAX {
+        let problem =
+            format!("the lists outside [repositories] have {bytes} bytes; the limit is {OTHER_TEXT_BYTES_MAX}");
+        parser.problems.push(problem);
+    }
     if parser.problems.is_empty() {
         Ok(parser.file)
     } else {
@@ -292,7 +310,12 @@ impl Parser {
             Kind::Flag => (i64::from(value.as_bool().ok_or("must be true or false")?), None),
             Kind::Texts(check) => {
                 let values = self.file.policy.texts.entry(name.to_owned()).or_default();
-                values.insert(pattern.clone(), strings(value, check)?);
+                let items_max = if name.starts_with(repositories::SECTION) {
+                    PROJECTS_MAX
+                } else {
+                    LIST_ITEMS_MAX
+                };
+                values.insert(pattern.clone(), strings(value, items_max, check)?);
                 return Ok(None);
             }
         };
@@ -301,9 +324,9 @@ impl Parser {
     }
 }
 
-fn strings(value: &Value, check: fn(&str) -> Result<(), String>) -> Result<Vec<String>, String> {
-    let shape = || format!("must be an array of at most {LIST_ITEMS_MAX} strings of up to {LIST_ITEM_BYTES_MAX} bytes");
-    let items = value.as_array().filter(|items| items.len() <= LIST_ITEMS_MAX);
+fn strings(value: &Value, items_max: usize, check: fn(&str) -> Result<(), String>) -> Result<Vec<String>, String> {
+    let shape = || format!("must be an array of at most {items_max} strings of up to {LIST_ITEM_BYTES_MAX} bytes");
+    let items = value.as_array().filter(|items| items.len() <= items_max);
     let mut texts = Vec::new();
     for item in items.ok_or_else(shape)? {
         let text = item.as_str().filter(|text| text.len() <= LIST_ITEM_BYTES_MAX);

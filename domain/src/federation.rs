@@ -5,6 +5,7 @@
 
 mod check;
 mod key;
+mod moves;
 mod peer;
 mod record;
 mod rows;
@@ -14,9 +15,13 @@ mod value;
 
 pub use check::Refusal;
 pub use key::{FederationKey, RecordKey};
+#[doc(hidden)]
+pub use moves::Move;
 pub use peer::{Capabilities, Coverage, PeerView, Pulled, Reach, Rules, Terms};
 pub use record::{Record, Revision, RevisionId};
 pub use rows::{Checkpoint, PeerState, Quarantined};
+#[doc(hidden)]
+pub use share::OfficeRole;
 pub(crate) use share::Readership;
 pub use share::{Share, Sharing};
 pub use sites::{Peer, Sites, check_site_name};
@@ -72,6 +77,8 @@ pub enum Action {
     },
     /// Notes that the peer has these erasures.
     Settle(Vec<RecordKey>),
+    /// Notes that the tombstones which follow are those of moved notes. Needs format 9.
+    NoteMoves(Vec<Move>),
 }
 
 /// How the refusal of a batch starts, if the quarantine has no room.

@@ -7,6 +7,8 @@ pub mod erasure;
 pub mod members;
 pub mod permissions;
 pub mod policy;
+#[doc(hidden)]
+pub mod projects;
 pub mod quota;
 pub mod redaction;
 pub mod repositories;

@@ -10,9 +10,10 @@ use waggle_config::limits::KEYS_CACHED_MAX;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::people::PersonKind;
-use waggle_domain::governance::members::{Access, Entry, Projects};
+use waggle_domain::governance::members::{Access, Entry};
+use waggle_domain::governance::projects::Projects;
 use waggle_domain::governance::repositories::Repositories;
-use waggle_proto::wire::PeopleRequest;
+use waggle_proto::wire::{self, PeopleRequest};
 
 use crate::auth::Caller;
 use crate::fault::Fault;
@@ -30,9 +31,10 @@ const ABSENCE_KEPT: i64 = 3_650 * Millis::DAY;
 
 #[derive(Default)]
 pub(crate) struct Sharing {
-    pub(crate) repositories: Repositories,
-    /// Which projects have members, without the members. Only nodes decide on access.
-    pub(crate) projects: Projects,
+    /// Without their members. Only nodes decide on access.
+    pub(crate) projects: Arc<Projects>,
+    projects_digest: u64,
+    pub(crate) has_peers: bool,
     pub(crate) refuses_other_case: bool,
     pub(crate) has_redaction: bool,
     /// In lower case, the names that more than one person has.
@@ -53,13 +55,12 @@ impl Kind for Absences {
 
 impl Sharing {
     pub(crate) fn access(&self, project: &str) -> Access {
-        let narrowest = self.projects.narrowest(&self.repositories, project);
-        narrowest.map_or(Access::Open, |entry| entry.access)
+        self.projects.access(project)
     }
 
     /// The names of the restricted projects, which are no secret.
     pub(crate) fn restricted(&self) -> Vec<String> {
-        let entries = self.projects.entries().map(|(_, entry)| entry);
+        let entries = self.projects.entries().iter().map(|(_, entry)| entry);
         let restricted = entries.filter(|entry| entry.access == Access::Restricted);
         restricted.map(|entry| entry.name.clone()).collect()
     }
@@ -100,13 +101,21 @@ impl SharingCache {
             Some((_, known)) => {
                 // Other calls go on with what is known.
                 self.tenants.insert(tenant.clone(), (now, Arc::clone(&known)));
-                let fetched = tokio::time::timeout(REFRESH_TIME_MAX, Box::pin(fetch(app, tenant))).await;
+                let fetched = tokio::time::timeout(REFRESH_TIME_MAX, Box::pin(fetch(app, tenant, &known))).await;
                 fetched.ok().and_then(Result::ok).unwrap_or(known)
             }
-            None => Box::pin(fetch(app, tenant)).await?,
+            None => Box::pin(fetch(app, tenant, &Sharing::default())).await?,
         };
         self.tenants.insert(tenant.clone(), (now, Arc::clone(&sharing)));
         Ok(sharing)
+    }
+
+    /// For what only adorns a reply, and must not hold it up while the meta shard does not respond.
+    pub(crate) async fn if_available(&self, app: &App, tenant: &TenantId) -> Option<Arc<Sharing>> {
+        tokio::time::timeout(2 * REFRESH_TIME_MAX, self.of(app, tenant))
+            .await
+            .ok()?
+            .ok()
     }
 
     /// After a change through this gateway. `None` stands for every tenant.
@@ -131,10 +140,28 @@ pub(crate) fn not_listed() -> Fault {
     Fault::new("repository_not_listed", what).with_field("project")
 }
 
-async fn fetch(app: &App, tenant: &TenantId) -> Result<Arc<Sharing>, Fault> {
+/// The projects of a reply that was not asked to leave them out.
+pub(crate) fn projects_in(found: &wire::Sharing) -> Result<Projects, Fault> {
+    if let Some(packed) = &found.project_settings {
+        return wire::EditedProjects::unpack(packed).ok_or_else(Fault::internal);
+    }
+    // A node of the previous release sends separate lists.
+    let mut list = Repositories::new(
+        found.has_list.then(|| found.repositories.clone()),
+        found.aliases.clone(),
+    );
+    list.descriptions.clone_from(&found.descriptions);
+    Ok(Projects::new(
+        &list,
+        found.projects.iter().cloned().map(Entry::from).collect(),
+    ))
+}
+
+async fn fetch(app: &App, tenant: &TenantId, known: &Sharing) -> Result<Arc<Sharing>, Fault> {
     let request = PeopleRequest {
         tenant: tenant.to_string(),
         sharing: true,
+        known_projects: Some(known.projects_digest),
         ..PeopleRequest::default()
     };
     let found = app.auth.people.send(request).await?.sharing.unwrap_or_default();
@@ -142,11 +169,15 @@ async fn fetch(app: &App, tenant: &TenantId) -> Result<Arc<Sharing>, Fault> {
         true => Stored::between(app, &format!("{tenant} "), &format!("{tenant} ~")).await?,
         false => Vec::new(),
     };
-    let mut repositories = Repositories::new(found.has_list.then_some(found.repositories), found.aliases);
-    repositories.descriptions = found.descriptions;
+    let projects = if found.projects_digest == Some(known.projects_digest) {
+        Arc::clone(&known.projects)
+    } else {
+        Arc::new(projects_in(&found)?)
+    };
     Ok(Arc::new(Sharing {
-        repositories,
-        projects: found.projects.into_iter().map(Entry::from).collect(),
+        projects,
+        projects_digest: found.projects_digest.unwrap_or_default(),
+        has_peers: found.has_peers,
         refuses_other_case: found.refuses_other_case,
         has_redaction: found.has_redaction,
         common_names: found.common_names.into_iter().collect(),

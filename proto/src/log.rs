@@ -49,7 +49,7 @@ use message::Persisted;
 use prost::Message;
 use waggle_domain::cluster::people::ChangePeople;
 use waggle_domain::cluster::sign_in::ChangeSignIn;
-use waggle_domain::federation::{Revision, Shipped};
+use waggle_domain::federation::{Move, Revision, Shipped};
 use waggle_domain::governance::audit::Audit;
 use waggle_domain::graph::record::Record;
 use waggle_domain::state::command::Entry;
@@ -185,6 +185,21 @@ pub fn encode_shipped(shipped: &Shipped) -> Vec<u8> {
 /// Reads what [`encode_shipped`] wrote, within a budget of [`crate::metered`] steps.
 pub fn decode_shipped(bytes: &[u8], steps: &mut usize) -> Result<Shipped, Malformed> {
     Shipped::from_message(crate::metered::decode(bytes, steps)?)
+}
+
+/// A move as it travels beside a batch. The bytes of several can be joined.
+#[doc(hidden)]
+pub fn encode_move(moved: &Move) -> Vec<u8> {
+    generated::NoteMoves {
+        all: vec![moved.to_message()],
+    }
+    .encode_to_vec()
+}
+
+#[doc(hidden)]
+pub fn decode_moves(bytes: &[u8], steps: &mut usize) -> Result<Vec<Move>, Malformed> {
+    let moves: generated::NoteMoves = crate::metered::decode(bytes, steps)?;
+    message::from_messages("moves", moves.all)
 }
 
 /// The bytes of a revision that its MAC covers.

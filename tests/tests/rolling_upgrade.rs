@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 use std::time::Instant;
 
-use anyhow::{Context, Result};
-use serde_json::json;
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
 use waggle_domain::base::format::FormatRange;
 use waggle_tests::balancer::Balancer;
 use waggle_tests::busy::{Writers, nothing_is_lost};
@@ -12,7 +12,12 @@ use waggle_tests::cluster::Cluster;
 use waggle_tests::server::Dev;
 use waggle_tests::site::{Site, eventually};
 
-use waggle_tests::company::{Caller, Company, RESTRICTED};
+use waggle_tests::company::{Caller, Company, MARK, RESTRICTED};
+
+async fn edit(administrator: &Caller, change: Value) -> Result<Value> {
+    let body = json!({"changes": [change]});
+    administrator.call("POST /api/admin/projects", body).await
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_call_fails_and_replicas_stay_equal() -> Result<()> {
@@ -79,7 +84,7 @@ async fn no_call_fails_and_replicas_stay_equal() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_released_gateway_shows_a_restricted_project_to_nobody() -> Result<()> {
+async fn a_released_gateway_keeps_a_renamed_and_finished_project_restricted() -> Result<()> {
     let released = PathBuf::from(std::env::var_os("WAGGLE_OLD_BIN").context("run `make test-upgrade`")?);
     let folder = tempfile::tempdir()?;
     let data = folder.path().join("data");
@@ -101,18 +106,40 @@ async fn a_released_gateway_shows_a_restricted_project_to_nobody() -> Result<()>
     eventually(async || cluster.post("/api/admin/cluster/finalize-upgrade", &json!({})).await).await?;
 
     let company = Company::start(&cluster.dev).await?;
-    let mut behind_old = company.hana.clone();
-    behind_old.unknown_arguments = &["since", "without_session"];
-    cluster.gateways[1]
-        .trim_end_matches("/mcp")
-        .clone_into(&mut behind_old.urls[0]);
-    assert!(behind_old.finds("salary", "has a bonus").await?);
-    // Hooks keep a conversation after this status.
-    assert_eq!(
-        behind_old.say("hr", "a-session-behind-it", "Raise the band").await?.0,
-        503
-    );
-    company.assert_restricted(&[&behind_old]).await?;
+    let behind_old = |caller: &Caller| {
+        let mut caller = caller.clone();
+        cluster.gateways[1]
+            .trim_end_matches("/mcp")
+            .clone_into(&mut caller.urls[0]);
+        caller
+    };
+    let [member, outsider] = [&company.hana, &company.colleague].map(behind_old);
+    company.assert_restricted(&[&outsider]).await?;
+
+    edit(
+        &company.hana,
+        json!({"action": "rename", "name": "hr", "new_name": "staff"}),
+    )
+    .await?;
+    // That gateway keeps the list of names for a few seconds.
+    eventually(async || {
+        let found = member
+            .tool("query_graph", json!({"query": "salary band", "project": "staff"}))
+            .await?;
+        ensure!(found["nodes"].to_string().contains(MARK), "{found}");
+        Ok(())
+    })
+    .await?;
+    member.store("staff", "The welders get a raise").await?;
+    assert!(company.other_members[0].finds("welders", "get a raise").await?);
+
+    edit(&company.hana, json!({"action": "finish", "name": "staff"})).await?;
+    for name in ["hr", "staff"] {
+        let (status, response) = member.try_store(name, "The potters get a raise").await?;
+        assert!(status == 422 && response.contains("not_a_member"), "{response}");
+    }
+    assert!(member.finds("welders", "get a raise").await? && !member.finds("potters", "potters get").await?);
+    assert!(!outsider.finds("welders", "get a raise").await?);
     cluster.stop()
 }
 
@@ -157,7 +184,6 @@ async fn a_released_site_and_this_one_exchange_data_before_and_after_finalizing(
         cluster.post("/api/admin/cluster/finalize-upgrade", &json!({})).await?;
     }
 
-    // The released site knows no exclusion for a name with a space, and would reject a request that has one.
     let hana = Caller::operator(&cluster.dev)?
         .issue("Hana", json!({"scopes": ["graph:read", "graph:write", "admin:write"]}))
         .await?;
@@ -171,6 +197,21 @@ async fn a_released_site_and_this_one_exchange_data_before_and_after_finalizing(
         to.holds(line, true).await?;
     }
     assert!(!a.export().await?.contains("salary") && !hana.finds("pay scale", "old site has").await?);
+
+    // The released site follows no decision, so the replies name it, and what its people write still arrives.
+    for change in [
+        json!({"action": "rename", "name": "p", "new_name": "pier"}),
+        json!({"action": "finish", "name": "pier"}),
+    ] {
+        let warnings = edit(&hana, change).await?["warnings"].to_string();
+        assert!(
+            warnings.contains("cross to a;") || warnings.contains("people at a still write"),
+            "{warnings}"
+        );
+    }
+    assert_eq!(hana.try_store("pier", "The new site has finished").await?.0, 422);
+    a.store("p", "The old site has not finished").await?;
+    b.holds("has not finished", true).await?;
     assert_eq!(b.feed("a").await?["quarantined"], 0);
     old.stop().and(cluster.stop())
 }

@@ -52,7 +52,11 @@ pub(crate) struct Common {
 
 pub(crate) fn run(verb: &Verb) -> Result<()> {
     let (Verb::List { common, .. } | Verb::Show { common, .. } | Verb::Decide { common, .. }) = verb;
-    let client = common.client.public()?;
+    let client = if matches!(verb, Verb::Decide { .. }) {
+        common.client.public()?
+    } else {
+        common.client.for_reading()?
+    };
     match verb {
         Verb::List { status, .. } => {
             let all = list(&client, if status == "all" { "" } else { status })?;

@@ -29,7 +29,7 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(args: Args) -> Result<()> {
-    let client = args.client.public()?;
+    let client = args.client.for_reading()?;
     let mut body = Map::new();
     body.insert("memory_id".into(), json!(args.memory_id));
     if let Some(depth) = args.depth {

@@ -214,7 +214,7 @@ fn ageing_note(reply: &Value) -> &'static str {
 }
 
 fn list(args: &List) -> Result<()> {
-    let (client, limit) = (args.common.client.public()?, args.limit as usize);
+    let (client, limit) = (args.common.client.for_reading()?, args.limit as usize);
     let (mut turns, mut cursor): (Vec<Value>, Option<String>) = (Vec::new(), None);
     loop {
         let parameters = [

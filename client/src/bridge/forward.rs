@@ -75,7 +75,7 @@ impl Gateway {
         }
         // Hooks record every answer in this repository, so the gateway leaves out what its readers must not see.
         if let Some(project) = &self.recorded_in {
-            request = request.header("waggle-repository", crate::client::percent(project));
+            request = request.header(crate::client::REPOSITORY_HEADER, crate::client::percent(project));
         }
         if ["initialize", "server/discover"].contains(&message.method()) {
             request = request.timeout(HANDSHAKE_TIME_MAX);

@@ -98,6 +98,13 @@ impl ClientArgs {
         self.connect(Side::Public)
     }
 
+    /// For a command that prints stored text. Unless that goes to a terminal, an agent may be running it, and hooks would record in
+    /// this directory's repository what the agent makes of it.
+    #[doc(hidden)]
+    pub fn for_reading(&self) -> Result<Client> {
+        Ok(self.public()?.for_reading())
+    }
+
     pub fn admin(&self) -> Result<Client> {
         self.connect(Side::Admin)
     }

@@ -43,3 +43,13 @@ impl Client {
         })
     }
 }
+
+impl Me {
+    /// Whether a project lies at or below a restricted name.
+    pub(crate) fn restricts(&self, project: &str) -> bool {
+        let below = format!("{}/", name_key(project));
+        self.restricted_projects
+            .iter()
+            .any(|name| below.starts_with(&format!("{}/", name_key(name))))
+    }
+}

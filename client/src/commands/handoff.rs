@@ -4,6 +4,7 @@
 //! Its contract with scripts is its own: one JSON report on stdout, or one JSON error on stderr with exit 1 (the input
 //! or a flag), 2 (the cluster, a key or the export) or 3 (a fault of ours).
 
+mod entered;
 mod export;
 mod failure;
 mod input;

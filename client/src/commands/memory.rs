@@ -5,8 +5,6 @@ mod list;
 mod recheck;
 pub(super) mod summary;
 
-use std::io::IsTerminal as _;
-
 use anyhow::Result;
 use serde_json::{Map, Value, json};
 use waggle_config::limits::{TOKEN_BUDGET_DEFAULT, TOKEN_BUDGET_MAX};
@@ -191,10 +189,7 @@ pub fn run(verb: Verb) -> Result<()> {
             }
             arguments.insert("token_budget".into(), json!(budget.min(TOKEN_BUDGET_MAX)));
             args.scope.put_into(&mut arguments);
-            // An agent may run this, and hooks would record what it makes of the result.
-            let recorded_in = crate::bridge::recorded_in().filter(|_| !std::io::stdout().is_terminal());
-            let client = args.client.public()?;
-            let client = client.naming_projects("waggle-repository", recorded_in.as_deref());
+            let client = args.client.for_reading()?;
             let data = client.recall(&Value::Object(arguments))?;
             let recall = decode(&data)?;
             args.output.show(&data, || {
@@ -214,7 +209,7 @@ pub fn run(verb: Verb) -> Result<()> {
 
 /// Prints every text of a memory, with its versions and its evidence. The JSON form has those under `history`, page by page.
 fn show(args: &Show) -> Result<()> {
-    let client = args.client.public()?;
+    let client = args.client.for_reading()?;
     let asked = json!({"node_id": args.id, "max_depth": 0, "include_invalidated": true});
     let (mut data, _) = client
         .tool("get_related", &asked)
@@ -280,6 +275,7 @@ fn found(recall: &Recall, as_table: fn(&[Memory]) -> String) -> String {
                 written_by: turn.written_by.clone(),
                 written_as: turn.written_as.clone(),
                 project: turn.project.clone(),
+                shown_name: turn.shown_name.clone(),
                 ..Memory::default()
             };
             other_sides += side;

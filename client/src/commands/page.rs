@@ -136,7 +136,7 @@ fn fetch(source: &Source) -> Result<(String, Value)> {
             }
         }
     };
-    let response = source.client.public()?.get(&format!(
+    let response = source.client.for_reading()?.get(&format!(
         "/api/page?project={}&include_others={}",
         percent(&project),
         source.all

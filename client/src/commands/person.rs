@@ -290,6 +290,14 @@ pub fn run(verb: &Verb) -> Result<()> {
         Verb::Remove(remove) => client.delete(&path_of(&remove.person)?)?,
     };
     let people: [Person; 1] = [decode(&response)?];
+    for warning in response["warnings"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_str)
+    {
+        print_error(&format!("warning: {warning}"));
+    }
     if matches!(verb, Verb::Add(_) | Verb::Edit(Edit { name: Some(_), .. })) && std::io::stderr().is_terminal() {
         warn_of_namesake(&client, tenant, &people[0]);
     }

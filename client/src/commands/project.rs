@@ -1,5 +1,6 @@
 //! `waggle project`: the projects that a tenant shares, and who reads each.
 
+pub(super) mod edit;
 pub(super) mod listing;
 mod members;
 
@@ -14,7 +15,7 @@ use super::repository::{self, Change, Describe, Names, Rename, name};
 pub enum Verb {
     /// List the projects and who reads each, or what one person reads.
     List(List),
-    /// Share projects such as `sales`, or repositories. Once there is a list, conversations anywhere else are personal.
+    /// Share projects such as `sales`, or repositories, or resume finished ones. Once there is a list, conversations anywhere else are personal.
     Add(Add),
     /// Show or change the members of a project.
     Members(Members),
@@ -22,9 +23,11 @@ pub enum Verb {
     Open(Open),
     /// Let the members of suspended projects back in after a restore.
     Confirm(Confirm),
-    /// Stop sharing new conversations of projects. What is stored stays, and so do their members.
+    /// Refuse new text in projects. Their readers stay, and searches still find them.
+    Finish(Names),
+    /// Take projects off the list, or finish them if they have members. What is stored stays.
     Remove(Names),
-    /// Let a project's new name lead to the memory of its old one.
+    /// Give a project a new name. It keeps its memory and its members, and earlier names keep working.
     Rename(Rename),
     /// Tell agents what belongs in a project.
     Describe(Describe),
@@ -71,6 +74,9 @@ pub struct Members {
     /// Only the members read and write.
     #[arg(long, conflicts_with = "everybody_reads")]
     only_members: bool,
+    /// Add the members of the pattern above it, now and in future.
+    #[arg(long)]
+    inherit: bool,
     /// Do not ask before everybody can read a restricted project.
     #[arg(long)]
     yes: bool,
@@ -114,6 +120,7 @@ pub fn run(verb: &Verb) -> Result<()> {
         Verb::Open(args) => members::open(args),
         Verb::Confirm(args) => members::confirm(args),
         Verb::Remove(given) => repository::change_and_show(&given.common, &Change::Remove(&given.names)),
+        Verb::Finish(given) => repository::change_and_show(&given.common, &Change::Finish(&given.names)),
         Verb::Rename(given) => given.run(),
         Verb::Describe(given) => given.run(),
     }

@@ -9,6 +9,7 @@ use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::repositories::Repositories;
 
 use super::person::Common;
+use super::project::edit::{self, Changed};
 use super::project::listing;
 use crate::client::Client;
 use crate::failure::{self, Failure};
@@ -40,12 +41,15 @@ pub struct Names {
 
 #[derive(clap::Args)]
 pub struct Rename {
-    /// The name under which the memory is stored.
+    /// Any name that the project has.
     #[arg(value_parser = name)]
     old: String,
-    /// The name that the repository has now.
+    /// Its new name. If that is in use, the two projects become one.
     #[arg(value_parser = name)]
     new: String,
+    /// Do not ask before two projects become one.
+    #[arg(long)]
+    yes: bool,
     #[command(flatten)]
     pub(super) common: Common,
     #[command(flatten)]
@@ -166,6 +170,28 @@ pub(super) enum Change<'a> {
     Remove(&'a [String]),
     Rename(&'a Rename),
     Describe(&'a Describe),
+    Finish(&'a [String]),
+}
+
+impl Change<'_> {
+    pub(super) fn to_edits(&self) -> Vec<Value> {
+        let for_each = |action: &str, names: &[String]| {
+            names
+                .iter()
+                .map(|name| json!({"action": action, "name": name}))
+                .collect()
+        };
+        match self {
+            Self::None => Vec::new(),
+            Self::Add(names) => for_each("add", names),
+            Self::Remove(names) => for_each("remove", names),
+            Self::Finish(names) => for_each("finish", names),
+            Self::Rename(given) => vec![json!({"action": "rename", "name": given.old, "new_name": given.new})],
+            Self::Describe(given) => {
+                vec![json!({"action": "describe", "name": given.name, "description": given.description})]
+            }
+        }
+    }
 }
 
 impl Rename {
@@ -206,8 +232,12 @@ pub(super) fn change_and_show(common: &Common, change: &Change<'_>) -> Result<()
     let (response, text) = change_list(&client, tenant, change)?;
     common.output.show(&response, || match change {
         Change::Rename(Rename { old, new, detail, .. }) if detail.is_summary() => {
-            format!("The name {new:?} now leads to the project {old:?}. Both names work.\n")
+            format!("Renamed {old:?} to {new:?}. Both names work.\n")
         }
+        Change::Finish(names) => format!(
+            "Finished {}. Searches still find what is stored, and `waggle project add` resumes a project.\n",
+            names.join(", ")
+        ),
         Change::Describe(Describe {
             name,
             description,
@@ -221,18 +251,39 @@ pub(super) fn change_and_show(common: &Common, change: &Change<'_>) -> Result<()
             };
             format!("{verb} the description of {name:?}.\n")
         }
-        Change::Remove(names) if std::io::stdout().is_terminal() => {
-            format!(
-                "Took {} off the list. What is stored stays, and so do any members.\n\n{text}",
-                names.join(", ")
-            )
+        Change::Remove(_) if std::io::stdout().is_terminal() => {
+            format!("What is stored stays, and so do its readers.\n\n{text}")
         }
         _ => text,
     })
 }
 
-/// Returns the tenant's settings with its projects, for programs and for people.
-pub(super) fn change_list(client: &Client, tenant: &str, change: &Change<'_>) -> Result<(Value, String)> {
+fn change_list(client: &Client, tenant: &str, change: &Change<'_>) -> Result<(Value, String)> {
+    if matches!(change, Change::None) {
+        return after_change(client, tenant, &Value::Null);
+    }
+    let is_confirmed = matches!(change, Change::Rename(given) if given.yes);
+    let edited = match edit::send(client, tenant, &change.to_edits(), is_confirmed)? {
+        Some(edited) => edited,
+        None => replace_list(client, tenant, change)?,
+    };
+    let changed: Changed = decode(&edited)?;
+    for writers in changed.losers() {
+        print_error(&format!(
+            "note: these recent writers can no longer write there: {writers}"
+        ));
+    }
+    for name in changed.joined {
+        print_error(&format!("note: {name:?} was in use, so the two projects are one now"));
+    }
+    for warning in changed.warnings {
+        print_error(&format!("note: {warning}"));
+    }
+    after_change(client, tenant, &edited)
+}
+
+/// A gateway from before release 0.7.0 takes only whole lists.
+pub(super) fn replace_list(client: &Client, tenant: &str, change: &Change<'_>) -> Result<Value> {
     let mut response = client.get(&format!("/api/admin/team?tenant_id={tenant}"))?;
     let before: Team = decode(&response)?;
     let listed = before.repositories.clone().unwrap_or_default();
@@ -240,6 +291,7 @@ pub(super) fn change_list(client: &Client, tenant: &str, change: &Change<'_>) ->
     let without = |names: &[String]| Vec::from_iter(listed.iter().filter(|name| !has(names, name)).cloned());
     let body = match change {
         Change::None => None,
+        Change::Finish(_) => return Err(edit::needs_upgrade("finish a project")),
         Change::Describe(given) => Some(json!({"descriptions": before.described(&given.name, &given.description)?})),
         Change::Add(names) => Some(json!({"repositories": ([without(names), names.to_vec()].concat())})),
         Change::Remove(names) => {
@@ -256,8 +308,14 @@ pub(super) fn change_list(client: &Client, tenant: &str, change: &Change<'_>) ->
     if let Some(body) = body {
         response = client.put(&format!("/api/admin/team/repositories?tenant_id={tenant}"), &body)?;
     }
-    if matches!(change, Change::Add(_) | Change::Rename(_)) {
-        remind_of_peers(change, &crate::peers::of_tenant(client, tenant));
+    Ok(response)
+}
+
+/// Returns the tenant's settings with its projects and with what a change has reported, for programs and for people.
+pub(super) fn after_change(client: &Client, tenant: &str, edited: &Value) -> Result<(Value, String)> {
+    let mut response = client.get(&format!("/api/admin/team?tenant_id={tenant}"))?;
+    for (field, value) in edited.as_object().into_iter().flatten() {
+        response[field] = value.clone();
     }
     let team: Team = decode(&response)?;
     response["projects"] = match client.get(&format!("{}?tenant_id={tenant}", listing::PATH)) {
@@ -268,18 +326,4 @@ pub(super) fn change_list(client: &Client, tenant: &str, change: &Change<'_>) ->
     };
     let projects = listing::to_table(&decode::<Vec<_>>(&response["projects"])?, team.repositories.is_some());
     Ok((response, projects + &team.no_longer_shared("project")))
-}
-
-/// Each site has its own list, and its own share rules.
-fn remind_of_peers(change: &Change<'_>, peers: &[crate::peers::Peer]) {
-    if peers.is_empty() {
-        return;
-    }
-    let names = Vec::from_iter(peers.iter().map(|peer| peer.name.as_str())).join(", ");
-    print_error(&match change {
-        Change::Rename(_) => {
-            format!("warning: the new name does not cross to other sites; run this command at {names} too")
-        }
-        _ => format!("note: a project crosses to {names} only if `waggle site share` covers it at both sites"),
-    });
 }

@@ -177,10 +177,14 @@ pub fn run(verb: &Verb) -> Result<()> {
             project,
             client,
             output,
-        } => return list(project.as_deref(), &client.public()?, *output),
+        } => return list(project.as_deref(), &client.for_reading()?, *output),
         Verb::Show(selection) | Verb::Remove(selection) => selection,
     };
-    let client = selection.client.public()?;
+    let client = if matches!(verb, Verb::Show(_)) {
+        selection.client.for_reading()?
+    } else {
+        selection.client.public()?
+    };
     let source = Source {
         project: selection.project.clone(),
         name: selection.name.clone().unwrap_or_default(),
@@ -237,7 +241,7 @@ fn list(project: Option<&str>, client: &Client, output: OutputArgs) -> Result<()
     let mut rows = Vec::new();
     for source in listed["sources"].as_array().into_iter().flatten() {
         rows.push(
-            ["project", "source", "pages", "sections"]
+            [crate::output::project_field(source), "source", "pages", "sections"]
                 .map(|name| cell(&source[name]))
                 .to_vec(),
         );

@@ -98,7 +98,15 @@ impl How {
 }
 
 pub fn export(args: Export) -> Result<()> {
-    let client = args.client.public()?;
+    let is_to_file = args
+        .output
+        .as_deref()
+        .is_some_and(|path| path.as_os_str() != "-" && !is_stream(path));
+    let client = if is_to_file {
+        args.client.public()?
+    } else {
+        args.client.for_reading()?
+    };
     let is_empty = args
         .project
         .as_deref()

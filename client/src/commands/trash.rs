@@ -64,6 +64,11 @@ pub fn run(verb: &Verb) -> Result<()> {
     } else {
         selection.client.public()?
     };
+    let client = if matches!(verb, Verb::List { .. }) {
+        client.for_reading()
+    } else {
+        client
+    };
     let mut body = json!({"id": selection.id, "batch": selection.batch, "project": selection.project});
     if let Some(handle) = selection.id.as_deref().and_then(Handle::parse) {
         body["id"] = json!(id_of(&client, handle)?.to_string());
@@ -165,7 +170,7 @@ fn overview(page: &Value, is_partial: bool) -> String {
         let mut text: String = preview.chars().take(PREVIEW_CHARS_MAX).collect();
         text.extend((text.len() < preview.len()).then_some('…'));
         let day = cell(&item["expires_at"]).chars().take("2000-01-01".len()).collect();
-        ["batch", "id", "kind", "project", "cause"]
+        ["batch", "id", "kind", crate::output::project_field(item), "cause"]
             .map(|field| cell(&item[field]))
             .into_iter()
             .chain([day, text])

@@ -34,7 +34,7 @@ pub(super) fn execute(
     let Some(tenant) = entry.command.tenant().filter(|_| guard != guards::Approval::Immediate) else {
         return quotas::execute(tables, stamp, entry, effects);
     };
-    let policies = TenantRows::new(&*tables, tenant).policies();
+    let policies = TenantRows::new(&*tables, tenant).settings();
     if !policies.has_section(SECTION) {
         return quotas::execute(tables, stamp, entry, effects);
     }

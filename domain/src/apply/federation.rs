@@ -14,6 +14,7 @@ mod history;
 mod links;
 mod losers;
 mod memories;
+mod moves;
 mod peers;
 mod reach;
 mod records;
@@ -29,12 +30,13 @@ use super::Body;
 use super::policy::check_count;
 use super::transaction::Transaction;
 use crate::base::format::FormatVersion;
-use crate::base::id::Principal;
+use crate::base::id::{MemoryId, Principal};
 use crate::base::time::Stamp;
 use crate::federation::{
     Action, BATCH_RECORDS_MAX, Batch, Federate, FederationKey, PeerState, QUARANTINE_FULL, QUARANTINE_MAX, Quarantined,
-    RecordKey, Refusal, Sharing, check_site_name,
+    RecordKey, Refusal, check_site_name,
 };
+use crate::graph::memory::Memory;
 use crate::graph::removal::RemovalCause;
 use crate::query::federation::admission::check;
 use crate::state::federation_rows::FederationRow;
@@ -76,16 +78,19 @@ pub(super) fn capturing(
     records.send_hidden_spans();
     records.announce_search();
     let clock = records.finish();
-    capture_consequences(tx, clock);
+    capture_consequences(tx, clock, Vec::new());
     Ok(outcome)
 }
 
 /// Records what a projection's changes do to other memories. What that projects has no further consequences.
-fn capture_consequences(tx: &mut Transaction<'_>, clock: Stamp) {
-    if tx.pending.is_empty() {
+fn capture_consequences(tx: &mut Transaction<'_>, clock: Stamp, corrections: Vec<(Memory, MemoryId)>) {
+    if tx.pending.is_empty() && corrections.is_empty() {
         return;
     }
     tx.before = Some(Default::default());
+    for (text, moved) in corrections {
+        moves::store_correction(tx, text, moved);
+    }
     super::lines::dependents::settle(tx);
     let before = tx.before.take().unwrap_or_default();
     let state = tx.rows().feed_state().unwrap_or_default();
@@ -128,6 +133,7 @@ pub(super) fn apply(
         Action::Evict(keys) if records.tx.format >= FormatVersion::FIFTH => records.evict_unsupported(site, keys),
         Action::Evict(keys) => records.evict(site, keys),
         Action::Erase { keys, relayed } => records.erase_for(site, keys, relayed),
+        Action::NoteMoves(moves) => records.note_moves(site, moves),
         Action::Settle(keys) => records.settle(site, keys),
         Action::Withhold(keys) => records.withhold(keys),
         Action::Drop(keys) => keys
@@ -137,8 +143,9 @@ pub(super) fn apply(
     if command.action != Action::Scan {
         records.put(FederationKey::Peer(site.to_owned()), FederationRow::Peer(peer));
     }
+    let corrections = std::mem::take(&mut records.meetings.corrections);
     let clock = records.finish();
-    capture_consequences(&mut tx, clock);
+    capture_consequences(&mut tx, clock, corrections);
     tx.finish();
     tables.put(Key::Shard(ShardKey::LastStamp), Row::Stamp(clock));
     Ok(Outcome::Done)
@@ -163,7 +170,7 @@ impl Records<'_, '_> {
                 format!("{QUARANTINE_FULL}; see `waggle site quarantine list {site}`, then retry or drop its records");
             return Err(Rejection::LimitExceeded { why });
         }
-        let sharing = Sharing::new(rows.policy(), site);
+        let sharing = rows.sharing(site);
         self.owe_relayed(site, &batch.records);
         let mut arrived = BTreeSet::new();
         for shipped in &batch.records {
@@ -175,17 +182,22 @@ impl Records<'_, '_> {
             }
             let refusal = check(self.tx.rows(), &self.state.site, site, &sharing, record).err();
             self.set_quarantine(site, peer, record.key, refusal);
-            if refusal.is_none()
-                && self.receive(site, shipped)
+            if refusal.is_some() {
+                continue;
+            }
+            self.keep_own_changes(shipped);
+            if self.receive(site, shipped)
                 && let RecordKey::Memory(id) = record.key
             {
                 arrived.insert(id);
             }
+            self.collect_corrections(record);
         }
         for (key, refusal) in &batch.refused {
             self.set_quarantine(site, peer, *key, Some(*refusal));
         }
         self.project();
+        self.pass_on_ends();
         for id in arrived {
             self.compare_across_sites(id);
             self.project();

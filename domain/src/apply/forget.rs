@@ -1,13 +1,30 @@
 //! Forgets: deletes memories and turns as one batch, and hides the spans that repeat them in other turns. From format 8.
 
+use std::collections::BTreeSet;
+
 use super::transaction::Transaction;
 use super::{delete, removal};
+use crate::federation::{Move, RecordKey};
 use crate::graph::removal::RemovalKey;
-use crate::state::forget::{Forget, Watch, WatchChange, Watched, Watches};
+use crate::state::forget::{Forget, MovedNote, Watch, WatchChange, Watched, Watches};
 use crate::state::outcome::{Outcome, Rejection};
 use crate::state::recovery::RemovalRow;
 
 pub(super) fn apply(tx: &mut Transaction<'_>, command: &Forget) -> Result<Outcome, Rejection> {
+    for moved in &command.moves {
+        if let Some(original) = tx.rows().memory(moved.original)
+            && moved
+                .expected_version
+                .is_some_and(|expected| expected != original.version)
+        {
+            return Err(Rejection::VersionConflict {
+                current: original.version,
+            });
+        }
+    }
+    for moved in &command.moves {
+        note_move(tx, moved);
+    }
     let last_batch = tx.rows().removal_state().last_batch;
     tx.removing.batch = command.batch.filter(|batch| *batch <= last_batch);
     for hidden in &command.hidden {
@@ -25,6 +42,32 @@ pub(super) fn apply(tx: &mut Transaction<'_>, command: &Forget) -> Result<Outcom
         watch(tx, owner, change);
     }
     Ok(Outcome::Done)
+}
+
+/// The tombstone will have no revisions, so this keeps which of them the copy was made from.
+fn note_move(tx: &mut Transaction<'_>, moved: &MovedNote) {
+    if tx.rows().memory(moved.original).is_none() {
+        return;
+    }
+    let [text, validity] = [RecordKey::Memory, RecordKey::Validity].map(|part| tx.rows().record(part(moved.original)));
+    let generation = text.as_ref().map_or(0, |record| record.generation);
+    let mut revisions = BTreeSet::new();
+    for record in text.into_iter().chain(validity) {
+        revisions.extend(record.heads.into_iter().map(|head| head.id).chain(record.superseded));
+    }
+    let mut sites = BTreeSet::new();
+    let row = Move {
+        original: moved.original,
+        copy: moved.copy,
+        generation,
+        seen: revisions
+            .into_iter()
+            .rev()
+            .filter(|id| sites.insert(id.site.clone()))
+            .collect(),
+        is_narrowed: moved.is_narrowed,
+    };
+    removal::put(tx, RemovalKey::Moved(moved.original.into()), RemovalRow::Moved(row));
 }
 
 fn watch(tx: &mut Transaction<'_>, owner: u64, change: WatchChange) {

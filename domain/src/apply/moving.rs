@@ -1,11 +1,13 @@
 //! Steps of moves: the gate decides ([`Gate::take`]), here the rows follow.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use crate::base::id::TenantId;
 use crate::base::time::{Millis, Stamp};
 use crate::cluster::meta::Slot;
 use crate::cluster::unit::MoveId;
+use crate::governance::projects::PolicyView;
 use crate::state::moving::{Consequence, MoveStep, MovedRow, Phase, Step};
 use crate::state::outcome::{Effects, Outcome, Rejection};
 use crate::state::tables::{Area, Key, ReadTables, Row, ShardKey, Tables, TenantKey, typed};
@@ -124,6 +126,10 @@ impl ReadTables for Noting<'_> {
 
     fn scan_back(&self, from: &Key, to: &Key, limit: usize) -> Vec<(Key, Row)> {
         self.tables.scan_back(from, to, limit)
+    }
+
+    fn policy_view(&self, key: &Key) -> Arc<PolicyView> {
+        self.tables.policy_view(key)
     }
 }
 

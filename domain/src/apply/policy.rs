@@ -41,7 +41,7 @@ pub(super) fn set_cluster(tables: &mut dyn Tables, policy: &Policy) -> Result<Ou
 }
 
 pub(super) fn install(tx: &mut Transaction<'_>, policy: &Policy) -> Outcome {
-    if policy.version > tx.rows().policy().version {
+    if policy.version > tx.rows().policy_view().settings.tenant.version {
         tx.put(TenantKey::Policy, Row::Policy(policy.clone()));
     }
     Outcome::Done

@@ -26,7 +26,7 @@ pub(super) fn execute(
     let Some(tenant) = entry.command.tenant() else {
         return super::execute(tables, stamp, entry, effects);
     };
-    let policy = TenantRows::new(&*tables, tenant).policy();
+    let policy = TenantRows::new(&*tables, tenant).settings().tenant;
     if !quota::is_set(&policy) || entry.command.guards().quota == Quota::Free {
         let outcome = super::execute(tables, stamp, entry, effects)?;
         if quota::counts_agents(&policy) {

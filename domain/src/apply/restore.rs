@@ -16,7 +16,8 @@ use crate::base::time::{Millis, Stamp};
 use crate::cluster::meta::ApiKey;
 use crate::cluster::sign_in::{PeerName, SignInRecord};
 use crate::governance::approval::Status;
-use crate::governance::members::Projects;
+use crate::governance::members::Entries;
+use crate::governance::projects::Projects;
 use crate::graph::change::ChangeKind;
 use crate::graph::memory::{Evidence, Memory};
 use crate::graph::removal::{Removal, RemovalCause, RemovalKey};
@@ -78,11 +79,11 @@ pub fn is_backed_up(key: &Key, row: &Row, only: Option<&TenantId>) -> bool {
 }
 
 /// Whether a meta row must override its state in an older backup. A rotation ends a key by moving its expiry, and a policy
-/// closes the projects that have members.
+/// closes the projects that have members, and has their names and finished states.
 pub fn is_revocation(row: &Row) -> bool {
     matches!(row, Row::ApiKey(key) if key.revoked_at.is_some() || key.expires_at.is_some())
         || matches!(row, Row::Person(person) if person.removed_at.is_some())
-        || matches!(row, Row::Policy(policy) if policy.is_deleted() || Projects::are_in(policy))
+        || matches!(row, Row::Policy(policy) if policy.is_deleted() || Entries::are_in(policy) || Projects::need_format_9(policy))
 }
 
 /// Visits the erasure records of a tenant. They never expire, so the newest set replaces all earlier ones.

@@ -98,7 +98,12 @@ pub(super) fn purge(
 /// The outcome of a command for a tenant that has been purged. Gateways accept its credentials for a few more seconds.
 pub(super) fn after_deletion(tables: &dyn ReadTables, command: &Command) -> Option<Outcome> {
     let tenant = command.tenant()?;
-    if !TenantRows::new(tables, tenant).policy().is_deleted() {
+    if !TenantRows::new(tables, tenant)
+        .policy_view()
+        .settings
+        .tenant
+        .is_deleted()
+    {
         return None;
     }
     match command {

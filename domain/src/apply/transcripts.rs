@@ -74,12 +74,12 @@ fn compress(tx: &mut Transaction<'_>, id: TurnId, body: Option<&Body>) {
 fn is_expired(tx: &Transaction<'_>, id: TurnId) -> bool {
     let rows = tx.rows();
     let turn = rows.turn_without_body(id);
-    turn.is_some_and(|(turn, _)| has_expired(rows, &rows.policies(), &turn, tx.now))
+    turn.is_some_and(|(turn, _)| has_expired(rows, &rows.settings(), &turn, tx.now))
 }
 
 fn still_due(tx: &Transaction<'_>, queue: Queue, ids: &[TurnId]) -> Vec<(TurnId, TurnInfo)> {
     let rows = tx.rows();
-    let policies = rows.policies();
+    let policies = rows.settings();
     ids.iter()
         .filter_map(|id| Some((*id, rows.turn_info(*id)?)))
         .filter(|(_, info)| info.is_due(queue, &policies, tx.now))

@@ -27,6 +27,9 @@ impl FormatVersion {
     /// A project can have members, and a rule can name any project.
     #[doc(hidden)]
     pub const EIGHTH: Self = Self(8);
+    /// A project can be renamed and finished, and a moved note stays connected to its original.
+    #[doc(hidden)]
+    pub const NINTH: Self = Self(9);
 }
 
 impl fmt::Display for FormatVersion {
@@ -49,7 +52,7 @@ impl FormatRange {
     /// earliest, so that neighbouring releases work together.
     pub const SUPPORTED: Self = Self {
         lowest: FormatVersion::FIRST,
-        highest: FormatVersion::EIGHTH,
+        highest: FormatVersion::NINTH,
     };
     /// Of a node from before ranges were told.
     pub const FIRST: Self = Self {

@@ -32,6 +32,7 @@ use super::statement::Fingerprint;
 /// | `SectionSearched` | Erasures by text | Imports of documents | 8 |
 /// | `OnlyHistoryErased` | Erasures by text | Imports of documents | 8 |
 /// | `ErasureConfirmed` | A peer's confirmations | Changes of share rules | 8 |
+/// | `MovedWording` | A peer's moves | Readers of a line's writer | 9 |
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RemovalFlag<'a> {
@@ -77,6 +78,8 @@ pub enum RemovalFlag<'a> {
     OnlyHistoryErased(MemoryId),
     /// This peer confirmed the erasure of an item before the feed got that far.
     ErasureConfirmed(&'a str, ErasedId),
+    /// A peer has moved a note with this writer and wording to this ID, so the writer is known by more than that peer's word.
+    MovedWording(MemoryId, &'a str),
 }
 
 impl RemovalFlag<'_> {
@@ -113,6 +116,7 @@ impl RemovalFlag<'_> {
             Self::WordingDropped(memory, content) => {
                 hashed("", "\0wording", &[&memory.bytes()[..], content.as_bytes()].concat())
             }
+            Self::MovedWording(memory, wording) => hashed(wording, "\0moved", &memory.bytes()),
             Self::ProjectErased(project_key) => hashed(project_key, "", b"project"),
             Self::ImportedDeletion(turn, exact) => {
                 let mut bytes = turn.bytes().to_vec();

@@ -1,10 +1,13 @@
 //! Share rules: the `share.PEER` settings of a tenant's policy. Anything without a rule is denied.
 
+use std::sync::Arc;
+
 use super::{Record, RecordKey, Rules};
 use crate::base::owner::person_of;
 use crate::base::scope::{name_key, namespace_of};
-use crate::governance::members::{Access, Projects};
+use crate::governance::members::{Access, Entries};
 use crate::governance::policy::{Pattern, Policy};
+use crate::governance::projects::PolicyView;
 use crate::governance::repositories::ALL;
 
 const PREFIX: &str = "share.";
@@ -17,6 +20,20 @@ const NAMES_PREFIX: &str = "share_names.";
 const OFFERED_PREFIX: &str = "share_offered.";
 /// Set by a restore, which pauses every peer, until an operator pauses or resumes it.
 const RESTORED_PREFIX: &str = "share_restored.";
+/// The number of an [`OfficeRole`]. From format 9.
+const ROLE_PREFIX: &str = "share_role.";
+
+/// What a peer is to this site, as far as the settings of projects go. The numbers are persisted.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OfficeRole {
+    /// This site has invited it to the team, and it does not follow.
+    Invited = 1,
+    /// It follows this site.
+    Branch = 2,
+    /// This site follows it.
+    Main = 3,
+}
 
 /// Whose a record without a project is. The team's lines and the notes that end users read have the same namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,15 +80,30 @@ pub struct Sharing {
     /// See [`TEAM_PREFIX`].
     has_team_rule: bool,
     /// A restricted project crosses under no rule.
-    projects: Projects,
+    projects: Arc<Entries>,
 }
 
 impl Sharing {
     pub fn new(policy: Policy, peer: &str) -> Self {
+        Self::with_entries(Arc::new(Entries::of(&policy)), policy, peer)
+    }
+
+    pub(crate) fn of_view(view: &PolicyView, peer: &str) -> Self {
+        Self::with_entries(Arc::clone(view.projects.entries()), view.settings.tenant.clone(), peer)
+    }
+
+    /// The stored rules, without decoding the projects.
+    #[doc(hidden)]
+    pub fn stored_rules(policy: &Policy, peer: &str) -> impl Iterator<Item = Share> {
+        let values = policy.settings.get(&format!("{PREFIX}{peer}")).into_iter().flatten();
+        values.map(|(_, bits)| Share::from_bits(*bits))
+    }
+
+    fn with_entries(projects: Arc<Entries>, policy: Policy, peer: &str) -> Self {
         Self {
             has_team_rule: policy.settings.contains_key(&format!("{TEAM_PREFIX}{peer}")),
             peer: peer.to_owned(),
-            projects: Projects::of(&policy),
+            projects,
             policy,
             setting: format!("{PREFIX}{peer}"),
         }
@@ -92,7 +124,14 @@ impl Sharing {
 
     /// Removes every rule.
     pub fn clear(&mut self) {
-        for prefix in [PREFIX, TEAM_PREFIX, NAMES_PREFIX, OFFERED_PREFIX, RESTORED_PREFIX] {
+        for prefix in [
+            PREFIX,
+            TEAM_PREFIX,
+            NAMES_PREFIX,
+            OFFERED_PREFIX,
+            RESTORED_PREFIX,
+            ROLE_PREFIX,
+        ] {
             self.policy.settings.remove(&format!("{prefix}{}", self.peer));
         }
     }
@@ -126,6 +165,39 @@ impl Sharing {
             Pattern::document(),
             is_offered.then_some(1),
         );
+    }
+
+    #[doc(hidden)]
+    pub fn role(&self) -> Option<OfficeRole> {
+        let number = self.policy.resolve(&format!("{ROLE_PREFIX}{}", self.peer), "")?;
+        [OfficeRole::Invited, OfficeRole::Branch, OfficeRole::Main]
+            .into_iter()
+            .find(|role| *role as i64 == number)
+    }
+
+    #[doc(hidden)]
+    pub fn set_role(&mut self, role: Option<OfficeRole>) {
+        let setting = format!("{ROLE_PREFIX}{}", self.peer);
+        self.policy
+            .set(&setting, Pattern::document(), role.map(|role| role as i64));
+    }
+
+    /// The site whose branch this one is, among all peers of the tenant.
+    #[doc(hidden)]
+    pub fn main_office(&self) -> Option<&str> {
+        for (name, values) in &self.policy.settings {
+            if let Some(peer) = name.strip_prefix(ROLE_PREFIX)
+                && values.get(&Pattern::document()) == Some(&(OfficeRole::Main as i64))
+            {
+                return Some(peer);
+            }
+        }
+        None
+    }
+
+    #[doc(hidden)]
+    pub fn entries(&self) -> &Entries {
+        &self.projects
     }
 
     /// Whether a restore has paused the peer, and no operator has decided about that since.
@@ -230,7 +302,9 @@ impl Sharing {
         !self.projects.is_empty() && self.projects.access(&name_key(project)) == Access::Restricted
     }
 
-    fn by_rules(&self, project: &str) -> Share {
+    /// What the stored rules would allow for a project if it had no members.
+    #[doc(hidden)]
+    pub fn by_rules(&self, project: &str) -> Share {
         let bits = self.policy.resolve(&self.setting, &namespace_of(project)).unwrap_or(0);
         // "hr/Q1 reviews" is no path and so lives in `default`, but a rule for `hr/*` still restricts it.
         let (key, values) = (name_key(project), self.policy.settings.get(&self.setting));
@@ -284,7 +358,8 @@ impl Sharing {
     }
 
     /// The peers that a policy has rules for.
-    pub(crate) fn peers(policy: &Policy) -> impl Iterator<Item = &str> {
+    #[doc(hidden)]
+    pub fn peers(policy: &Policy) -> impl Iterator<Item = &str> {
         policy.settings.keys().filter_map(|name| name.strip_prefix(PREFIX))
     }
 
@@ -296,7 +371,7 @@ impl Sharing {
             let is_excluded = self.excludes(text.strip_suffix("/*").unwrap_or(&text));
             rules.insert(pattern.clone(), if is_excluded { Share::default() } else { share });
         }
-        for (key, entry) in self.projects.entries() {
+        for (key, entry) in self.projects.iter() {
             let all_below = Pattern::from_stored(format!("{key}/*"));
             // Any project can have one below it whose name is no path, and which therefore follows `default`.
             if self.by_rules_at(key).bits() | self.by_rules("").bits() == 0 {
@@ -377,7 +452,7 @@ mod tests {
             ("handbook", Access::ReadOnly),
         ];
         let mut policy = Policy::default();
-        Projects::from_iter(entries.map(entry)).store(&mut policy);
+        Entries::from_iter(entries.map(entry)).store(&mut policy);
         for (patterns, shared) in [
             (&["*"][..], &["hr/jobs", "handbook", "R&D", "Customer Support"][..]),
             (&["default"], &["R&D", "Customer Support"]),

@@ -1,9 +1,5 @@
 //! Projects that have members. They are settings of the tenant's policy, so a node reads them with the rows.
 
-mod standing;
-#[cfg(test)]
-mod tests;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
@@ -11,9 +7,7 @@ use std::str::FromStr;
 use crate::base::owner::{PERSONAL, PersonId};
 use crate::base::scope::{Scope, name_key};
 use crate::governance::policy::{Pattern, Policy};
-use crate::governance::repositories::{Repositories, check_entry, is_shared_name};
-
-pub use standing::{Denial, Membership, Standings};
+use crate::governance::repositories::{check_entry, is_shared_name};
 
 /// No section of a policy file has this name, so applying a file keeps these settings. Their pattern is a project's key.
 pub(crate) const PREFIX: &str = "projects.";
@@ -21,6 +15,8 @@ const MEMBERS: &str = "projects.members";
 const ACCESS: &str = "projects.access";
 const NAMES: &str = "projects.names";
 const SUSPENDED: &str = "projects.suspended";
+/// From format 9.
+pub(super) const PATTERN: &str = "projects.pattern";
 
 /// Who reads and writes a project, from the widest to the narrowest. The numbers are persisted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -109,6 +105,8 @@ pub struct Entry {
     pub members: BTreeSet<Member>,
     /// The members come from a backup, and count only once an administrator confirms them.
     pub is_suspended: bool,
+    /// The key of the entry that supplied the members. Whoever is added there is added here too.
+    pub pattern: Option<String>,
 }
 
 /// An administrator's change to one project.
@@ -120,18 +118,15 @@ pub struct Change {
     pub members: Option<BTreeSet<Member>>,
     pub add: BTreeSet<Member>,
     pub remove: BTreeSet<Member>,
+    /// Adds the members of the pattern above, now and in future.
+    pub inherits: bool,
 }
 
 /// A tenant's entries, by the key of their project.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Projects(BTreeMap<String, Entry>);
+pub struct Entries(pub(super) BTreeMap<String, Entry>);
 
-impl Projects {
-    /// Most entries of a tenant.
-    pub const ENTRIES_MAX: usize = 500;
-    /// Most bytes of all names and members. Every call decodes them.
-    pub const BYTES_MAX: usize = 64 * 1024;
-
+impl Entries {
     pub fn of(policy: &Policy) -> Self {
         let mut entries = BTreeMap::new();
         for (pattern, number) in policy.settings.get(ACCESS).into_iter().flatten() {
@@ -146,6 +141,7 @@ impl Projects {
                 // A kind of member from a later release admits nobody.
                 members: words.filter_map(|word| word.parse().ok()).collect(),
                 is_suspended: suspended.is_some_and(|all| all.contains_key(pattern)),
+                pattern: texts(PATTERN).and_then(|keys| keys.first().cloned()),
             };
             entries.insert(key, entry);
         }
@@ -159,43 +155,19 @@ impl Projects {
 
     /// Replaces the entries of a policy.
     pub fn store(&self, policy: &mut Policy) {
-        policy.settings.retain(|name, _| !name.starts_with(PREFIX));
-        policy.texts.retain(|name, _| !name.starts_with(PREFIX));
+        for setting in [ACCESS, SUSPENDED, NAMES, MEMBERS, PATTERN] {
+            policy.remove(setting);
+        }
         for (key, entry) in &self.0 {
             let pattern = Pattern::from_stored(key.clone());
             policy.set(ACCESS, pattern.clone(), Some(entry.access as i64));
             policy.set(SUSPENDED, pattern.clone(), entry.is_suspended.then_some(1));
             let names = Vec::from_iter((entry.name != *key).then(|| entry.name.clone()));
             let members = Vec::from_iter(entry.members.iter().map(Member::to_string));
-            for (setting, texts) in [(NAMES, names), (MEMBERS, members)] {
-                if !texts.is_empty() {
-                    let values = policy.texts.entry(setting.to_owned()).or_default();
-                    values.insert(pattern.clone(), texts);
-                }
-            }
+            policy.set_texts(NAMES, &pattern, names);
+            policy.set_texts(MEMBERS, &pattern, members);
+            policy.set_texts(PATTERN, &pattern, Vec::from_iter(entry.pattern.clone()));
         }
-    }
-
-    /// Says which limit is exceeded, if any.
-    pub fn check_size(&self) -> Result<(), String> {
-        if self.0.len() > Self::ENTRIES_MAX {
-            return Err(format!(
-                "at most {} projects can have members of their own; cover several with a pattern such as github.com/acme/*",
-                Self::ENTRIES_MAX
-            ));
-        }
-        let mut bytes = 0;
-        for entry in self.0.values() {
-            bytes += entry.name.len();
-            bytes += entry.members.iter().map(|one| one.to_string().len()).sum::<usize>();
-        }
-        if bytes > Self::BYTES_MAX {
-            return Err(format!(
-                "the members of all projects would take {bytes} bytes, and the limit is {}; name groups in place of people",
-                Self::BYTES_MAX
-            ));
-        }
-        Ok(())
     }
 
     pub fn is_empty(&self) -> bool {
@@ -203,7 +175,7 @@ impl Projects {
     }
 
     /// In the order of their keys, so a project comes before those below it.
-    pub fn entries(&self) -> impl Iterator<Item = (&str, &Entry)> {
+    pub fn iter(&self) -> impl Iterator<Item = (&str, &Entry)> {
         self.0.iter().map(|(key, entry)| (key.as_str(), entry))
     }
 
@@ -219,102 +191,21 @@ impl Projects {
             .map_or(Access::Open, |(_, entry)| entry.access)
     }
 
-    /// The narrowest of the entries that decide under the names of a project, unless it is open.
-    pub fn narrowest(&self, list: &Repositories, project: &str) -> Option<&Entry> {
-        let names = self.names_of(list, project);
-        let entries = names.iter().filter_map(|key| Some(self.nearest(key)?.1));
-        entries
-            .filter(|entry| entry.access != Access::Open)
-            .max_by_key(|entry| entry.access)
+    /// The entry that decides for the name directly above a project.
+    pub fn above(&self, project_key: &str) -> Option<(&str, &Entry)> {
+        self.nearest(project_key.rsplit_once('/')?.0)
     }
 
-    /// The keys of the entries that restrict a project under any of its names.
-    pub fn restricting(&self, list: &Repositories, project: &str) -> BTreeSet<&str> {
-        let mut keys = BTreeSet::new();
-        for name in self.names_of(list, project) {
-            if let Some((key, entry)) = self.nearest(&name)
-                && entry.access == Access::Restricted
-            {
-                keys.insert(key);
+    /// An exception that is left over would keep its project open when the one above is restricted again.
+    pub fn drop_idle_exceptions(&mut self) {
+        let mut idle = Vec::new();
+        for (key, entry) in self.iter() {
+            if entry.access == Access::Open && self.above(key).is_none_or(|(_, above)| above.access == Access::Open) {
+                idle.push(key.to_owned());
             }
         }
-        keys
-    }
-
-    /// Whether exactly the same members read two projects, or everybody reads both.
-    pub fn have_same_readers(&self, list: &Repositories, one: &str, other: &str) -> bool {
-        let readers = |project: &str| {
-            let keys = self.restricting(list, project);
-            BTreeSet::from_iter(keys.into_iter().map(|key| &self.0[key].members))
-        };
-        readers(one) == readers(other)
-    }
-
-    fn names_of(&self, list: &Repositories, project: &str) -> Vec<String> {
-        if self.is_empty() {
-            return Vec::new();
-        }
-        list.names_of(project)
-    }
-
-    /// Changes a project under each of its names. `name` has passed [`entry_name`].
-    pub fn change(&mut self, list: &Repositories, name: &str, change: &Change) {
-        for key in list.names_of(name) {
-            // A project below another starts with that one's members.
-            let mut entry = self.nearest(&key).map(|(_, entry)| entry.clone()).unwrap_or_default();
-            if !self.0.contains_key(&key) {
-                entry.name = if key == name_key(name) { name } else { &key }.to_owned();
-            }
-            entry.access = match (change.access, entry.access) {
-                (Some(access), _) => access,
-                (None, Access::Open) => Access::Restricted,
-                (None, access) => access,
-            };
-            if let Some(members) = &change.members {
-                entry.members.clone_from(members);
-            }
-            entry.members.extend(change.add.iter().cloned());
-            entry.members.retain(|member| !change.remove.contains(member));
-            if entry.access == Access::Open {
-                entry.members.clear();
-                entry.is_suspended = false;
-            }
-            self.0.insert(key, entry);
-        }
-        self.complete(list);
-    }
-
-    /// Stores each entry under every name of its project, so that dropping an alias opens nothing.
-    pub fn complete(&mut self, list: &Repositories) {
-        for (alias, _) in list.aliases.iter().filter_map(|alias| alias.split_once('=')) {
-            let Some(narrowest) = self.narrowest(list, alias).cloned() else {
-                continue;
-            };
-            for key in list.names_of(alias) {
-                if self.access(&key) < narrowest.access {
-                    let entry = Entry {
-                        name: key.clone(),
-                        ..narrowest.clone()
-                    };
-                    self.0.insert(key, entry);
-                }
-            }
-        }
-        // An exception that is left over would keep its project open when the one above is restricted again.
-        for key in Vec::from_iter(self.0.keys().cloned()) {
-            let above = key
-                .rsplit_once('/')
-                .map_or(Access::Open, |(parent, _)| self.access(parent));
-            if above == Access::Open && self.0[&key].access == Access::Open {
-                self.0.remove(&key);
-            }
-        }
-    }
-
-    /// Takes a member out of every project, which opens none.
-    pub fn remove_member(&mut self, member: &Member) {
-        for entry in self.0.values_mut() {
-            entry.members.remove(member);
+        for key in idle {
+            self.0.remove(&key);
         }
     }
 
@@ -326,15 +217,6 @@ impl Projects {
     pub fn suspend(&mut self) {
         for entry in self.0.values_mut() {
             entry.is_suspended = entry.access != Access::Open;
-        }
-    }
-
-    /// Ends the suspension of a project under each of its names.
-    pub fn confirm(&mut self, list: &Repositories, name: &str) {
-        for key in list.names_of(name) {
-            if let Some(entry) = self.0.get_mut(&key) {
-                entry.is_suspended = false;
-            }
         }
     }
 
@@ -357,7 +239,7 @@ impl Projects {
     }
 }
 
-impl FromIterator<Entry> for Projects {
+impl FromIterator<Entry> for Entries {
     fn from_iter<I: IntoIterator<Item = Entry>>(entries: I) -> Self {
         let keyed = entries.into_iter().map(|entry| (name_key(&entry.name), entry));
         Self(keyed.collect())
@@ -365,7 +247,7 @@ impl FromIterator<Entry> for Projects {
 }
 
 /// The value for a project's own key, or else for the nearest name above it.
-fn nearest<'a, T>(values: &'a BTreeMap<String, T>, project_key: &str) -> Option<(&'a String, &'a T)> {
+pub(super) fn nearest<'a, T>(values: &'a BTreeMap<String, T>, project_key: &str) -> Option<(&'a String, &'a T)> {
     let mut path = project_key;
     loop {
         if let Some(found) = values.get_key_value(path) {
@@ -373,6 +255,17 @@ fn nearest<'a, T>(values: &'a BTreeMap<String, T>, project_key: &str) -> Option<
         }
         path = path.rsplit_once('/')?.0;
     }
+}
+
+/// The keys strictly below a project's.
+pub(super) fn keys_below<'a, T>(
+    values: &'a BTreeMap<String, T>,
+    project_key: &str,
+) -> impl Iterator<Item = &'a String> + use<'a, T> {
+    // '0' follows '/'.
+    values
+        .range(format!("{project_key}/")..format!("{project_key}0"))
+        .map(|(key, _)| key)
 }
 
 /// The name of the entry for a project or a pattern, or why it cannot have members.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use crate::base::owner::{PersonId, is_end_user};
 use crate::base::scope::{name_key, namespace_of};
-use crate::governance::members::{Denial, Standings};
 use crate::governance::policy::{Pattern, is_project_name};
+use crate::governance::projects::{Denial, Standings};
 use crate::governance::repositories::ALL;
 use crate::governance::viewer::Viewer;
 
@@ -206,6 +206,21 @@ impl Permissions {
             Some(standings) => standings.decide(right, project_key),
             None => Ok(()),
         }
+    }
+
+    /// What a reader is told who names a project that is hidden from them. Its name is no secret.
+    #[doc(hidden)]
+    pub fn why_hidden(&self, project: &str) -> Option<String> {
+        let name = self.standings.as_ref()?.projects().shown(project);
+        Some(match self.as_member(Right::Read, &name_key(project)).err()? {
+            Denial::NotAMember => format!(
+                "you are no member of the project {name:?}, so nothing of it is shown; an administrator can add you"
+            ),
+            Denial::Suspended => {
+                format!("the project {name:?} is suspended until an administrator confirms its members")
+            }
+            _ => format!("only members read the project {name:?}, and this call does not count as a member's"),
+        })
     }
 
     fn is_of_another(&self, project_key: &str) -> bool {

@@ -15,7 +15,7 @@ use crate::governance::members::{self, entry_name};
 
 /// A set of namespaces: `name`, `prefix/*` (the prefix itself and everything below it), or `*`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Pattern(String);
+pub struct Pattern(pub(super) String);
 
 impl Pattern {
     /// A pattern that was validated before it was stored. Validation depends on Unicode tables, which change.
@@ -150,6 +150,22 @@ impl Policy {
             .chain(texts)
             .filter(|(name, _)| !name.starts_with(members::PREFIX));
         counted.map(|(_, count)| count).sum()
+    }
+
+    /// Removes a setting for every pattern.
+    pub(super) fn remove(&mut self, name: &str) {
+        self.settings.remove(name);
+        self.texts.remove(name);
+    }
+
+    /// Stores a list, unless it is empty.
+    pub(super) fn set_texts(&mut self, name: &str, pattern: &Pattern, texts: Vec<String>) {
+        if !texts.is_empty() {
+            self.texts
+                .entry(name.to_owned())
+                .or_default()
+                .insert(pattern.clone(), texts);
+        }
     }
 
     /// Sets or removes one value.

@@ -46,28 +46,6 @@ impl Repositories {
         }
     }
 
-    /// As a section of a policy file. Its texts have no control characters.
-    #[doc(hidden)]
-    pub fn to_policy_file(&self) -> String {
-        let toml = |texts: &[String]| {
-            let quoted = texts
-                .iter()
-                .map(|text| format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\"")));
-            format!("[{}]", Vec::from_iter(quoted).join(","))
-        };
-        let mut file = format!("[{SECTION}]\naliases = {}\n", toml(&self.aliases));
-        if let Some(shared) = &self.shared {
-            file += &format!("shared = {}\n", toml(shared));
-        }
-        // A description goes with its entry.
-        let mut descriptions = self.descriptions.clone();
-        descriptions.retain(|one| one.split_once('=').is_some_and(|(entry, _)| self.admits(entry)));
-        if !descriptions.is_empty() {
-            file += &format!("descriptions = {}\n", toml(&descriptions));
-        }
-        file
-    }
-
     /// What belongs in an entry or a project. Empty if nobody has said.
     pub fn description(&self, entry: &str) -> &str {
         let mut all = self.descriptions.iter().filter_map(|one| one.split_once('='));

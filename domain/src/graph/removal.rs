@@ -142,6 +142,8 @@ pub enum RemovalKey {
     Hidden(ErasedId),
     /// By a hash of a person or service.
     Watches(u64),
+    /// Where a note was moved to. From format 9.
+    Moved(ErasedId),
 }
 
 impl RemovalKey {
@@ -160,6 +162,7 @@ impl RemovalKey {
             }
             Self::Hidden(turn) => [&[12][..], &turn.bytes()].concat(),
             Self::Watches(owner) => [&[13][..], &owner.to_be_bytes()].concat(),
+            Self::Moved(original) => [&[14][..], &original.bytes()].concat(),
             Self::Clearing(hash) => [&[7][..], &hash.to_be_bytes()].concat(),
             Self::Difference(list, phase, id, version) => [
                 &[8][..],
@@ -194,6 +197,7 @@ impl RemovalKey {
             (11, 37) => Self::Former(id(1)?, u32::from_be_bytes(*bytes.get(17..)?.first_chunk()?), id(21)?),
             (12, 17) => Self::Hidden(id(1)?),
             (13, 9) => Self::Watches(number()?),
+            (14, 17) => Self::Moved(id(1)?),
             _ => return None,
         })
     }

@@ -63,7 +63,8 @@ impl ExportKinds {
 pub struct Export<'a> {
     rows: TenantRows<'a>,
     scope: ExportScope,
-    project_key: Option<String>,
+    /// Of all names of the project, because two that were joined keep their rows.
+    project_keys: Option<Vec<String>>,
     agent_key: Option<String>,
     kinds: ExportKinds,
     stage: Stage,
@@ -85,7 +86,9 @@ impl<'a> Export<'a> {
     pub fn new(rows: TenantRows<'a>, scope: ExportScope, kinds: ExportKinds) -> Self {
         Self {
             rows,
-            project_key: scope.project_key(),
+            project_keys: scope
+                .project_key()
+                .map(|key| [rows.other_names(&key), vec![key]].concat()),
             agent_key: scope.agent_key(),
             scope,
             kinds,
@@ -156,7 +159,7 @@ impl<'a> Export<'a> {
         let next = Stage::Sessions(Some((project.clone(), last.session_id.clone())));
         for (project, session) in page {
             let has_agent = |agent: &String| session.agents.iter().any(|name| name_key(name) == *agent);
-            let inside = self.project_key.as_ref().is_none_or(|key| *key == project)
+            let inside = self.has_project(&project)
                 && (self.scope.session_id.is_empty() || self.scope.session_id == session.session_id)
                 && self.agent_key.as_ref().is_none_or(has_agent);
             if inside {
@@ -233,8 +236,12 @@ impl<'a> Export<'a> {
         next
     }
 
+    fn has_project(&self, key: &String) -> bool {
+        self.project_keys.as_ref().is_none_or(|keys| keys.contains(key))
+    }
+
     fn has(&self, scope: &crate::base::scope::Scope) -> bool {
-        self.project_key.as_ref().is_none_or(|key| *key == scope.project_key())
+        self.has_project(&scope.project_key())
             && (self.scope.session_id.is_empty() || self.scope.session_id == scope.session_id)
             && self.agent_key.as_ref().is_none_or(|key| *key == scope.agent_key())
     }
@@ -244,10 +251,7 @@ impl<'a> Export<'a> {
         if self.has(&memory.scope) {
             return true;
         }
-        let in_project = self
-            .project_key
-            .as_ref()
-            .is_none_or(|key| *key == memory.scope.project_key());
+        let in_project = self.has_project(&memory.scope.project_key());
         if !in_project || (self.scope.session_id.is_empty() && self.agent_key.is_none()) {
             return false;
         }

@@ -7,6 +7,7 @@ pub mod erasures;
 pub mod feed;
 #[doc(hidden)]
 pub mod foreign;
+mod moves;
 mod readership;
 mod relayed;
 pub(crate) mod rows;

@@ -1,13 +1,13 @@
 //! The other projects that a call for one project covers.
 
 use crate::base::owner::is_end_user;
-use crate::governance::repositories::{ALL, Repositories, THIS_SITE};
+use crate::governance::repositories::{ALL, THIS_SITE};
 use crate::state::tables::typed::TenantRows;
 
 impl TenantRows<'_> {
     /// The keys under which a repository has work from before their aliases were recorded.
     pub fn other_names(&self, project_key: &str) -> Vec<String> {
-        let mut names = Repositories::of(&self.policies()).names_of(project_key);
+        let mut names = self.project_settings().list().names_of(project_key);
         names.retain(|name| name != project_key && self.project(name).is_some());
         names
     }

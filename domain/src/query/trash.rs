@@ -158,7 +158,7 @@ impl TenantRows<'_> {
 
     /// How long a deletion in this project stays in the trash.
     pub fn trash_days(&self, project: &str) -> i64 {
-        let set = self.policies().number(TRASH_DAYS, &namespace_of(project));
+        let set = self.settings().number(TRASH_DAYS, &namespace_of(project));
         set.unwrap_or_else(|| self.removal_state().default_days.into())
     }
 

@@ -18,6 +18,18 @@ pub struct Forget {
     pub batch: Option<u64>,
     /// A hash of the caller's owner, and the change of their row.
     pub watch: Option<(u64, WatchChange)>,
+    /// Those of `memories` that go because they have been moved. Needs format 9.
+    pub moves: Vec<MovedNote>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MovedNote {
+    pub original: MemoryId,
+    pub copy: MemoryId,
+    /// The version that was copied. If the original has another by now, nothing is deleted.
+    pub expected_version: Option<u32>,
+    /// Fewer people read the copy.
+    pub is_narrowed: bool,
 }
 
 impl Forget {
@@ -29,6 +41,7 @@ impl Forget {
             hidden: Vec::new(),
             batch: None,
             watch: None,
+            moves: Vec::new(),
         }
     }
 

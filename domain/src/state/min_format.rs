@@ -3,8 +3,9 @@
 use crate::base::format::FormatVersion;
 use crate::federation::{Action, Sharing};
 use crate::governance::erasure;
-use crate::governance::members::Projects;
+use crate::governance::members::Entries;
 use crate::governance::policy::Pattern;
+use crate::governance::projects::Projects;
 use crate::graph::attributes::extension;
 use crate::graph::record::Record;
 use crate::graph::removal::RemovalKey;
@@ -22,6 +23,7 @@ impl Command {
     /// A command that gains a field must return the new format whenever that field is set: an older replica would drop it.
     pub fn min_format(&self) -> FormatVersion {
         match self {
+            _ if is_of_format_9(self) => FormatVersion::NINTH,
             _ if is_of_format_8(self) => FormatVersion::EIGHTH,
             _ if has_extension(self) => FormatVersion::SIXTH,
             _ if is_of_format_5(self) => FormatVersion::FIFTH,
@@ -91,11 +93,29 @@ impl Command {
     }
 }
 
+/// Whether a command brings in the names and states of projects, or the record of a move.
+fn is_of_format_9(command: &Command) -> bool {
+    match command {
+        Command::SetPolicy(_, policy) | Command::InstallPolicy(_, policy) => Projects::need_format_9(policy),
+        Command::Federate(federate) => matches!(federate.action, Action::NoteMoves(_)),
+        Command::Forget(forget) => !forget.moves.is_empty(),
+        Command::Reviewed(_, command) => is_of_format_9(command),
+        Command::MoveStep(step) => match &step.step {
+            Step::Import(chunk) => chunk
+                .rows
+                .iter()
+                .any(|row| matches!(row.key, TenantKey::Removal(RemovalKey::Moved(_)))),
+            _ => false,
+        },
+        _ => false,
+    }
+}
+
 /// Whether a command brings in members, hidden spans, sections, or a share rule for a project without a namespace of its own.
 fn is_of_format_8(command: &Command) -> bool {
     match command {
         Command::SetPolicy(_, policy) | Command::InstallPolicy(_, policy) => {
-            Projects::are_in(policy) || Sharing::names_projects(policy)
+            Entries::are_in(policy) || Sharing::names_projects(policy)
         }
         Command::Federate(federate) => match &federate.action {
             Action::NoteRules(Some(rules)) => rules.keys().any(Pattern::is_project_name),
@@ -223,6 +243,7 @@ fn is_of_format_3(action: &Action) -> bool {
         | Action::NoteSearch(_)
         | Action::Hide(_)
         | Action::HideSpans(..)
+        | Action::NoteMoves(_)
         | Action::Erase { .. }
         | Action::Settle(_) => true,
     }

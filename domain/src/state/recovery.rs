@@ -140,6 +140,7 @@ pub enum RemovalRow {
     Erasure(ErasureRecord),
     Hidden(HiddenSpans),
     Watches(Watches),
+    Moved(crate::federation::Move),
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

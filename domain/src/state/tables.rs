@@ -9,6 +9,8 @@ pub mod model;
 pub mod overlay;
 pub mod typed;
 
+use std::sync::Arc;
+
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, Item, LinkId, MemoryId, MessageId, RequestId, TenantId, TurnId};
 use crate::base::kind::Relationship;
@@ -22,7 +24,8 @@ use crate::federation::{FederationKey, Sites};
 use crate::governance::approval::Approvals;
 use crate::governance::audit::AuditRow;
 use crate::governance::erasure::retention::Retention;
-use crate::governance::policy::Policy;
+use crate::governance::policy::{Policies, Policy};
+use crate::governance::projects::PolicyView;
 use crate::governance::quota::Charge;
 use crate::graph::change::Change;
 use crate::graph::link::Link;
@@ -319,6 +322,23 @@ pub trait ReadTables {
     fn scan(&self, from: &Key, to: &Key, limit: usize) -> Vec<(Key, Row)>;
     /// Rows from `to` down to `from`.
     fn scan_back(&self, from: &Key, to: &Key, limit: usize) -> Vec<(Key, Row)>;
+
+    /// The tenant's policy under this key, decoded together with the cluster's. The store keeps the result, so tables that lie over
+    /// others should pass this call on.
+    #[doc(hidden)]
+    fn policy_view(&self, key: &Key) -> Arc<PolicyView> {
+        decode_policies(self, key)
+    }
+}
+
+/// [`ReadTables::policy_view`] without a cache.
+#[doc(hidden)]
+pub fn decode_policies(tables: &(impl ReadTables + ?Sized), key: &Key) -> Arc<PolicyView> {
+    let [tenant, cluster] = [key, &Key::Shard(ShardKey::ClusterPolicy)].map(|key| match tables.get(key) {
+        Some(Row::Policy(policy)) => policy,
+        _ => Policy::default(),
+    });
+    Arc::new(PolicyView::new(Policies { tenant, cluster }))
 }
 
 /// Reading and writing rows. Writes are seen by later reads of the same transaction.

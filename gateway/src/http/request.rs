@@ -15,6 +15,8 @@ use crate::ops::{Endpoint, Entry, Payload, RawBody, Request, Route, registry};
 use crate::state::App;
 
 const ADMIN_BODY_BYTES_MAX: usize = 64 * 1024;
+/// The largest policy file fits, also with every quote escaped.
+const PROJECTS_BODY_BYTES_MAX: usize = 3 * waggle_config::policy_file::FILE_BYTES_MAX;
 const EXPECTED: &str = "expected_version";
 /// These operations take the last value of a repeated parameter, as they did in earlier releases.
 const LAST_VALUE_WINS: [&str; 4] = ["list_graph", "list_nodes", "list_edges", "list_turns"];
@@ -53,7 +55,9 @@ pub(super) async fn read(
             }
             body::check_content_type(&parts.headers)?;
         }
-        let bytes_max = if entry.is_admin() {
+        let bytes_max = if entry.takes_all_projects {
+            PROJECTS_BODY_BYTES_MAX
+        } else if entry.is_admin() {
             ADMIN_BODY_BYTES_MAX
         } else {
             app.limits.body_bytes_max()

@@ -187,7 +187,12 @@ impl Lines<'_> {
             &scope.project
         };
         if !is_personal && !project.is_empty() && project != THIS_SITE && name_key(project) != call.project_key() {
-            marks.push(format!("project {}", as_mark(project)));
+            let shown = self
+                .names
+                .sharing
+                .as_ref()
+                .map_or(project, |sharing| sharing.projects.shown(project));
+            marks.push(format!("project {}", as_mark(shown)));
         }
         // Hooks give the name of a coding client, which tells apart no work unless the caller is an agent with a name.
         let is_client = call.agent_id.is_empty() && CODING_CLIENTS.contains(&scope.agent_id.as_str());

@@ -3,6 +3,7 @@
 pub(crate) mod audit;
 pub(crate) mod create_key;
 pub(crate) mod delete_tenant;
+pub(crate) mod edit_projects;
 pub(crate) mod end_user_notes;
 pub(crate) mod erase;
 pub(crate) mod finalize_upgrade;
@@ -14,6 +15,7 @@ pub(crate) mod nodes;
 pub(crate) mod plan_cluster;
 pub(crate) mod policy;
 pub(crate) mod project_members;
+mod project_report;
 pub(crate) mod projects;
 pub(crate) mod quotas;
 pub(crate) mod restore_tenant;

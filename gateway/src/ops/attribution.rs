@@ -87,6 +87,7 @@ pub(super) async fn add(cx: &Context<'_>, answer: &mut Answer) {
         return;
     }
     answer.is_context = cx.entry.is_context;
+    add_shown_names(cx, answer).await;
     let mut authors = BTreeSet::new();
     each_object(answer, &mut |object| {
         authors.extend(
@@ -132,6 +133,27 @@ pub(super) async fn add(cx: &Context<'_>, answer: &mut Answer) {
             .filter(|author| may_name(author) && is_named(object));
         if let Some(person) = author.and_then(|author| names.person(author)) {
             object.insert("person".to_owned(), json!(person));
+        }
+    });
+}
+
+/// Adds `shown_name` beside every `project` that has been renamed. Programs keep getting the name under which it is stored.
+async fn add_shown_names(cx: &Context<'_>, answer: &mut Answer) {
+    let mut names_project = false;
+    each_object(answer, &mut |object| names_project |= object.contains_key("project"));
+    if !names_project {
+        return;
+    }
+    let Some(sharing) = cx.app.sharing.if_available(cx.app, &cx.caller.tenant).await else {
+        return;
+    };
+    if !sharing.projects.has_shown_names() {
+        return;
+    }
+    each_object(answer, &mut |object| {
+        let project = object.get("project").and_then(Value::as_str);
+        if let Some(name) = project.and_then(|project| sharing.projects.shown_name(project)) {
+            object.insert("shown_name".to_owned(), name.into());
         }
     });
 }

@@ -104,8 +104,8 @@ async fn recorded_in(app: &App, caller: &Caller) -> Result<Option<String>, Fault
         return Ok(None);
     };
     let sharing = app.sharing.of(app, &caller.tenant).await?;
-    let project = sharing.repositories.resolve(repository);
-    let is_shared = caller.person().is_none() || name_key(project) == ALL || sharing.repositories.admits(project);
+    let project = sharing.projects.list().resolve(repository);
+    let is_shared = caller.person().is_none() || name_key(project) == ALL || sharing.projects.list().admits(project);
     Ok(is_shared.then(|| project.to_owned()))
 }
 
@@ -115,10 +115,9 @@ pub(super) async fn restricted_entered(app: &App, caller: &Caller, own: &str) ->
         return Ok(None);
     }
     let sharing = app.sharing.of(app, &caller.tenant).await?;
-    let list = &sharing.repositories;
     let mut narrowest = own;
     for entered in &caller.identity.entered {
-        let [present, other] = [narrowest, entered].map(|name| sharing.projects.restricting(list, name));
+        let [present, other] = [narrowest, entered].map(|name| sharing.projects.restricting(name));
         if other.is_subset(&present) {
             continue;
         }
@@ -129,7 +128,7 @@ pub(super) async fn restricted_entered(app: &App, caller: &Caller, own: &str) ->
             );
             return Err(Fault::new("not_a_member", what).with_field("project"));
         }
-        narrowest = list.resolve(entered);
+        narrowest = sharing.projects.list().resolve(entered);
     }
     Ok((narrowest != own).then(|| narrowest.to_owned()))
 }
@@ -140,10 +139,11 @@ async fn refuse_if_recorded(app: &App, caller: &Caller, project: &str) -> Result
         return Ok(());
     };
     let sharing = app.sharing.of(app, &caller.tenant).await?;
-    let [named, own] = [project, repository].map(|name| sharing.projects.restricting(&sharing.repositories, name));
+    let [named, own] = [project, repository].map(|name| sharing.projects.restricting(name));
     if named.is_subset(&own) {
         return Ok(());
     }
+    let [project, repository] = [project, repository].map(|name| sharing.projects.shown(name));
     let what = format!(
         "only members read the project {project:?}, and hooks may record this conversation in {repository:?}; ask from a chat \
          app, or outside this repository"
@@ -168,5 +168,5 @@ async fn stays_inside(
         return Ok(false);
     }
     let sharing = app.sharing.of(app, &caller.tenant).await?;
-    Ok(sharing.repositories.shared.is_some())
+    Ok(sharing.projects.list().exists())
 }

@@ -17,6 +17,8 @@ output! {
     pub(super) struct SharedProject {
         /// A name that ends in `*` stands for all that start so.
         name: String,
+        /// What people call it since a rename. Both names work.
+        shown_name?: String,
         description?: String,
     }
 }
@@ -26,6 +28,8 @@ output! {
 pub(super) struct Directory {
     pub(super) projects: Vec<SharedProject>,
     pub(super) omitted: u32,
+    /// The node has not counted all that it left out.
+    has_uncounted: bool,
 }
 
 impl Directory {
@@ -34,30 +38,59 @@ impl Directory {
         if cx.caller.identity.end_user.is_some() {
             return Ok(Self::default());
         }
-        let mut all = fetch(cx, false).await?;
-        // The projects that a pattern covers are listed themselves.
-        all.retain(|project| !project.name.ends_with('*') || !project.description.is_empty());
-        Ok(Self::fit(all, bytes_max))
+        Self::fitting(cx, false, bytes_max).await
     }
 
-    fn fit(all: Vec<wire::ProjectInfo>, mut room: usize) -> Self {
-        let mut directory = Self::default();
-        for wire::ProjectInfo { name, description, .. } in all {
-            match room.checked_sub(name.len() + description.len() + ENTRY_OVERHEAD_BYTES) {
+    async fn fitting(cx: &Context<'_>, for_write: bool, mut room: usize) -> Result<Self, Fault> {
+        let projects_max = u32::try_from(room / ENTRY_OVERHEAD_BYTES).ok();
+        let found = fetch_as(
+            cx,
+            cx.caller,
+            wire::ListScopesRequest {
+                for_write,
+                projects_max,
+                ..Default::default()
+            },
+        )
+        .await?;
+        let sharing = cx
+            .app
+            .sharing
+            .if_available(cx.app, &cx.caller.tenant)
+            .await
+            .unwrap_or_default();
+        let mut directory = Self {
+            projects: Vec::new(),
+            omitted: found.omitted,
+            has_uncounted: found.truncated,
+        };
+        for wire::ProjectInfo { name, description, .. } in found.projects {
+            let shown_name = sharing.projects.shown_name(&name).unwrap_or_default().to_owned();
+            match room.checked_sub(name.len() + shown_name.len() + description.len() + ENTRY_OVERHEAD_BYTES) {
                 Some(left) => {
                     room = left;
-                    directory.projects.push(SharedProject { name, description });
+                    directory.projects.push(SharedProject {
+                        name,
+                        shown_name,
+                        description,
+                    });
                 }
                 None => directory.omitted += 1,
             }
         }
-        directory
+        Ok(directory)
     }
 
     /// Anybody can name a project, so names and descriptions are quoted.
     fn to_text(&self) -> String {
         let mut parts = Vec::new();
-        for SharedProject { name, description } in &self.projects {
+        for SharedProject {
+            name,
+            shown_name,
+            description,
+        } in &self.projects
+        {
+            let name = if shown_name.is_empty() { name } else { shown_name };
             let mut part = serde_json::json!(name).to_string();
             if !description.is_empty() {
                 part += &format!(" for {}", serde_json::json!(description));
@@ -65,7 +98,8 @@ impl Directory {
             parts.push(part);
         }
         if self.omitted > 0 {
-            parts.push(format!("{} more", self.omitted));
+            let start = if self.has_uncounted { "at least " } else { "" };
+            parts.push(format!("{start}{} more", self.omitted));
         }
         parts.join("; ")
     }
@@ -77,26 +111,21 @@ impl Directory {
     }
 }
 
-pub(super) async fn fetch(cx: &Context<'_>, for_write: bool) -> Result<Vec<wire::ProjectInfo>, Fault> {
-    fetch_as(cx, cx.caller, for_write).await
-}
-
 pub(super) async fn fetch_as(
     cx: &Context<'_>,
     caller: &crate::auth::Caller,
-    for_write: bool,
-) -> Result<Vec<wire::ProjectInfo>, Fault> {
+    wanted: wire::ListScopesRequest,
+) -> Result<wire::ListScopesReply, Fault> {
     let request = wire::ListScopesRequest {
         project_only: true,
         directory: true,
-        for_write,
-        ..Default::default()
+        ..wanted
     };
     let read = crate::route::Call::new(cx.call.request_id.clone(), 0, cx.call.deadline, false);
-    let mut projects = cx.app.cluster.call(caller, &read, request).await?.projects;
+    let mut found = cx.app.cluster.call(caller, &read, request).await?;
     // A node of the previous release lists every project.
-    projects.retain(|project| is_shared_name(&project.name));
-    Ok(projects)
+    found.projects.retain(|project| is_shared_name(&project.name));
+    Ok(found)
 }
 
 /// For a write that has become personal although its caller did not ask for that. It is stored, so a failure only shortens this.
@@ -110,7 +139,10 @@ pub(super) async fn advice(cx: &Context<'_>, asked: &str) -> Option<String> {
     {
         return Some("became_personal: everybody reads that project, but only its members write to it".to_owned());
     }
-    let places = Directory::fit(fetch(cx, true).await.unwrap_or_default(), ADVICE_BYTES_MAX).to_text();
+    let places = Directory::fitting(cx, true, ADVICE_BYTES_MAX)
+        .await
+        .unwrap_or_default()
+        .to_text();
     let may_write_all = cx
         .caller
         .permissions

@@ -177,6 +177,11 @@ async fn run(
         reply => reply?,
     };
     Box::pin(members::name_readers(&cx, &mut reply.answer)).await;
+    let not_a_member = Box::pin(members::read_warning(&cx, &reply.answer)).await;
+    reply.answer.warn(not_a_member);
+    reply
+        .answer
+        .warn(Box::pin(members::rename_warning(&cx, &asked_project)).await);
     reply.answer.warn(warning);
     reply.answer.warn(private);
     reply.answer.warn(skipped);

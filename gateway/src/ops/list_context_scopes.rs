@@ -31,6 +31,7 @@ output! {
         agent_id?: String,
         session_id?: String,
         project?: String,
+        shown_name?: String,
         namespace?: String,
         title?: String,
         author?: String,

@@ -37,7 +37,7 @@ output! {
 
 async fn describe(cx: &Context<'_>, caller: &Caller) -> Outcome<GetMe> {
     let sharing = cx.app.sharing.of(cx.app, &caller.tenant).await?;
-    let list = sharing.repositories.clone();
+    let list = sharing.projects.list().to_stored();
     Ok(Reply::from(Me {
         restricted_projects: sharing.restricted(),
         repositories: list.shared,

@@ -150,6 +150,8 @@ pub(crate) struct Entry {
     pub(crate) is_core: bool,
     /// An admin operation that `gateway.tenant_admin` also serves on the public listener.
     pub(crate) is_for_laptops: bool,
+    /// Its body can name every project of a tenant, and so may be larger than that of other admin calls.
+    pub(crate) takes_all_projects: bool,
     /// Accepted tool names that are not listed.
     pub(crate) aliases: &'static [&'static str],
     pub(crate) reach: Reach,
@@ -193,6 +195,7 @@ impl Entry {
             is_tool: false,
             is_core: false,
             is_for_laptops: false,
+            takes_all_projects: false,
             aliases: &[],
             reach: Reach::Tenant,
             project_use: ProjectUse::Selects,

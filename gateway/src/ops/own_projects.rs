@@ -2,11 +2,19 @@
 
 use waggle_domain::governance::members::Access;
 
+use super::admin::projects::{Directory, ProjectMember};
 use super::directory;
 use super::prelude::*;
 
+const MEMBERS_TIME_MAX: std::time::Duration = std::time::Duration::from_secs(3);
+
 #[derive(Deserialize, JsonSchema)]
-pub(super) struct ListOwnProjects {}
+pub(super) struct ListOwnProjects {
+    /// Also those that take no new text
+    include_finished: bool,
+    /// Leave out the members, which saves reading the tenant's people
+    omit_members: bool,
+}
 
 output! {
     pub(super) struct OwnProjects {
@@ -16,6 +24,12 @@ output! {
 
     pub(super) struct OwnProject {
         name: String,
+        /// What people call it since a rename.
+        shown_name?: String,
+        other_names?: Vec<String>,
+        finished?: bool,
+        /// Who reads a restricted project, or writes a read-only one.
+        members?: Vec<ProjectMember>,
         description?: String,
         /// `open`, `read_only` or `restricted`.
         access: &'static str,
@@ -36,9 +50,36 @@ impl Operation for ListOwnProjects {
             return Ok(OwnProjects { projects }.into());
         }
         let sharing = cx.app.sharing.of(cx.app, &cx.caller.tenant).await?;
-        for project in directory::fetch(cx, false).await? {
+        let wanted = wire::ListScopesRequest {
+            with_finished: self.include_finished,
+            ..Default::default()
+        };
+        let readable = directory::fetch_as(cx, cx.caller, wanted).await?.projects;
+        let mut people = None;
+        if !self.omit_members
+            && readable
+                .iter()
+                .any(|project| sharing.access(&project.name) != Access::Open)
+        {
+            // The list must be available while the meta shard is not.
+            let read = tokio::time::timeout(MEMBERS_TIME_MAX, Directory::read(cx, cx.caller.tenant.as_str()));
+            people = read.await.ok().and_then(Result::ok);
+        }
+        for project in readable {
             if !project.name.ends_with('*') {
+                let finished = sharing.projects.is_finished(&project.name);
                 projects.push(OwnProject {
+                    shown_name: sharing
+                        .projects
+                        .shown_name(&project.name)
+                        .unwrap_or_default()
+                        .to_owned(),
+                    other_names: sharing.projects.list().names_of(&project.name).split_off(1),
+                    finished,
+                    members: people
+                        .as_ref()
+                        .map(|all| all.describe(&project.name).members)
+                        .unwrap_or_default(),
                     access: Access::word(sharing.access(&project.name)),
                     may_write: !project.is_read_only,
                     name: project.name,

@@ -294,7 +294,11 @@ async fn readers(cx: &Context<'_>, project: &str) -> &'static str {
 async fn shared_readers(cx: &Context<'_>, project: &str) -> Result<&'static str, Fault> {
     let sharing = cx.app.sharing.of(cx.app, &cx.caller.tenant).await?;
     let may_write = sharing.access(project) == Access::Open || is_member(cx.app, cx.caller, project).await?;
-    Ok(if may_write { "team" } else { "nobody" })
+    Ok(if may_write && !sharing.projects.is_finished(project) {
+        "team"
+    } else {
+        "nobody"
+    })
 }
 
 impl Operation for GetPage {

@@ -421,11 +421,19 @@ impl Operation for RemovePerson {
             ));
         }
         let id = person_id(&self.id)?;
+        // Nothing may keep a removal from happening.
+        let directory = super::admin::projects::Directory::read(cx, tenant(cx).await?.as_str()).await;
+        let orphaned = directory.map(|all| all.depending_on(id.as_str())).unwrap_or_default();
         // A readmission must not bring the promotion back.
         let demoted = super::admin::team::demote(cx, &tenant(cx).await?, self.id)
             .await
             .map(drop);
-        let removed = apply(cx, &id, PeopleChange::Remove(id.clone())).await?;
+        let mut removed = apply(cx, &id, PeopleChange::Remove(id.clone())).await?;
+        for name in orphaned {
+            removed.answer.warn(Some(format!(
+                "{name:?} has no members now, which opens nothing; add one with `waggle project members`"
+            )));
+        }
         demoted.map(|()| removed)
     }
 }

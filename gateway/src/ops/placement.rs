@@ -6,7 +6,8 @@ use waggle_config::limits::SCOPE_PART_BYTES_MAX;
 use waggle_domain::base::owner::is_end_user;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::members::Access;
-use waggle_domain::governance::repositories::{ALL, Repositories, personal_project};
+use waggle_domain::governance::projects::List;
+use waggle_domain::governance::repositories::{ALL, personal_project};
 use waggle_proto::wire;
 
 use super::operation::ProjectUse;
@@ -76,7 +77,7 @@ pub(super) async fn place(
             warning: warning.map(|what| format!("user_id_case: {what}")),
         });
     }
-    let (list, person) = (&sharing.repositories, caller.person());
+    let (list, person) = (sharing.projects.list(), caller.person());
     let resolved = list.resolve(&project).to_owned();
     let is_stored = async |name: &str| Ok::<_, Fault>(stored_name(app, caller, purpose, name).await?.is_some());
     let own = person.as_ref().filter(|_| !list.admits(&resolved));
@@ -138,7 +139,7 @@ pub(super) async fn is_member(app: &App, caller: &Caller, project: &str) -> Resu
 }
 
 /// A warning if a removal leaves what a repository has under another of its names.
-async fn other_name(app: &App, caller: &Caller, list: &Repositories, project: &str) -> Result<Option<String>, Fault> {
+async fn other_name(app: &App, caller: &Caller, list: &List, project: &str) -> Result<Option<String>, Fault> {
     for name in list
         .names_of(project)
         .into_iter()

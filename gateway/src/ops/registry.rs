@@ -7,6 +7,7 @@ use http::StatusCode;
 use serde_json::Value;
 use waggle_domain::cluster::meta::KeyScopes;
 
+use super::admin::edit_projects;
 use super::admin::*;
 use super::operation::{Access, Entry, Operation, ProjectUse, Reach, Route};
 use crate::arguments::Arguments;
@@ -151,8 +152,9 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<people::UpdatePerson>("admin_update_person", ADMIN_WRITE).for_laptops().at("POST /api/admin/people/{id}"),
         op::<people::RemovePerson>("admin_remove_person", ADMIN_WRITE).for_laptops().at("DELETE /api/admin/people/{id}"),
         op::<team::GetTeam>("get_team", ADMIN_READ).for_laptops().at("GET /api/admin/team"),
-        op::<team::SetRepositories>("set_repositories", ADMIN_WRITE).for_laptops().at("PUT /api/admin/team/repositories"),
+        op::<team::SetRepositories>("set_repositories", ADMIN_WRITE).for_laptops().with_all_projects().at("PUT /api/admin/team/repositories"),
         op::<projects::ListProjects>("list_projects", ADMIN_READ).for_laptops().at("GET /api/admin/projects"),
+        op::<edit_projects::EditProjects>("edit_projects", ADMIN_WRITE).for_laptops().with_all_projects().at("POST /api/admin/projects"),
         op::<project_members::SetMembers>("set_project_members", ADMIN_WRITE).for_laptops().at("POST /api/admin/projects/members"),
         op::<project_members::OpenProject>("open_project", ADMIN_WRITE).for_laptops().at("POST /api/admin/projects/open"),
         op::<project_members::ConfirmProject>("confirm_project", ADMIN_WRITE).for_laptops().at("POST /api/admin/projects/confirm"),
@@ -198,7 +200,7 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<moves::StartMove>("start_move", OPERATOR_WRITE).at("POST /api/admin/moves").status(StatusCode::ACCEPTED),
         op::<moves::AbortMove>("abort_move", OPERATOR_WRITE).at("DELETE /api/admin/moves/{id}"),
         op::<policy::GetPolicy>("get_policy", OPERATOR_READ).at("GET /api/admin/policy"),
-        op::<policy::ApplyPolicy>("apply_policy", OPERATOR_WRITE).at("POST /api/admin/policy"),
+        op::<policy::ApplyPolicy>("apply_policy", OPERATOR_WRITE).with_all_projects().at("POST /api/admin/policy"),
         op::<quotas::GetQuotas>("get_quotas", ADMIN_READ).at("GET /api/admin/quotas"),
         op::<quotas::SetQuota>("set_quota", OPERATOR_WRITE).at("PUT /api/admin/quotas"),
         op::<sites::ListTeamSites>("list_team_sites", ADMIN_READ).for_laptops().at("GET /api/admin/team/sites"),
@@ -288,6 +290,13 @@ impl Entry {
     fn for_laptops(self) -> Self {
         Self {
             is_for_laptops: true,
+            ..self
+        }
+    }
+
+    fn with_all_projects(self) -> Self {
+        Self {
+            takes_all_projects: true,
             ..self
         }
     }

@@ -90,8 +90,9 @@ pub(super) async fn plan(
         person: caller.person(),
         list: Box::pin(app.sharing.of(app, &caller.tenant))
             .await?
-            .repositories
-            .clone(),
+            .projects
+            .list()
+            .to_stored(),
     };
     // Only the files tell which projects they are for.
     let first = files.clone();

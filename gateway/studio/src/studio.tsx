@@ -15,7 +15,7 @@ import { Overview } from "./overview/Overview.tsx";
 import { ClaimKey } from "./people/ClaimKey.tsx";
 import { loadNames, loadPeople } from "./people/load.ts";
 import { People } from "./people/People.tsx";
-import { distinct, keyOf, loadOwnProjects, loadProjects } from "./project/names.ts";
+import { distinct, isSame, loadOwnProjects, loadProjects } from "./project/names.ts";
 import { Project, PROJECT_PAGES } from "./project/Project.tsx";
 import { ProjectLinks } from "./project/ProjectLinks.tsx";
 import { ProjectPicker } from "./project/ProjectPicker.tsx";
@@ -32,6 +32,7 @@ import { Shell } from "./ui/Shell.tsx";
 import { useShortcut } from "./ui/shortcut.ts";
 import { initTheme } from "./ui/theme.ts";
 import { Toast, type Notice } from "./ui/Toast.tsx";
+import { setShownNames } from "./ui/format.ts";
 import { WorkspaceContext } from "./workspace.ts";
 
 const PAGES = [
@@ -112,6 +113,7 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
             useCallback(async () => (team ? loadManaged() : []), [team]),
             revision,
         ).data ?? [];
+    setShownNames([...managed, ...(projects ?? [])]);
     const workspace = useMemo(() => {
         const changed = (message: string, undo?: Notice["undo"]) => {
             setToast({ message, undo });
@@ -139,12 +141,14 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
     const waiting = { conflicts: stats.data?.open_conflicts ?? 0, approvals: approvals.data?.pending.length ?? 0 };
     const recent = useLoad(loadProjects, revision).data ?? [];
     const isUnread = ({ name }: { name: string }) =>
-        !name.includes("*") && !projects?.some((own) => keyOf(own.name) === keyOf(name));
-    const listed = [
+        !name.includes("*") && !projects?.some((own) => isSame(own.name, name));
+    const named = [
         ...(projects ?? []),
         ...managed.filter((entry) => entry.access === "restricted" && isUnread(entry)),
     ];
-    const all = distinct([...recent, ...listed.map(({ name }) => name), me?.personal_project ?? ""]);
+    // A finished project is still found by its name, so that it can be read and resumed.
+    const listed = named.filter(({ finished }) => !finished);
+    const all = distinct([...recent, ...named.map(({ name }) => name), me?.personal_project ?? ""]);
 
     return (
         <WorkspaceContext.Provider value={workspace}>

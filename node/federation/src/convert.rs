@@ -5,17 +5,18 @@ use std::collections::BTreeSet;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::time::{Millis, Stamp};
 use waggle_domain::federation::{
-    BATCH_RECORDS_MAX, Capabilities, Checkpoint, RecordKey, RevisionId, Share, Sharing, Sites, check_site_name,
+    BATCH_RECORDS_MAX, Capabilities, Checkpoint, RecordKey, RevisionId, Rules, Share, Sharing, Sites, check_site_name,
 };
-use waggle_domain::governance::members::Projects;
 use waggle_domain::governance::policy::{Pattern, Policy};
 use waggle_domain::query::federation::feed::Summary;
 use waggle_proto::wire::{federation as wire, site};
 
 use crate::{Code, Error};
 
-/// The stored rules of a link, and an exclusion for each restricted project.
-pub(crate) const RULES_MAX: usize = Policy::VALUES_MAX + Projects::ENTRIES_MAX;
+/// The stored rules of a link, and exclusions for restricted projects. Release 0.6.0 refuses more.
+pub(crate) const RULES_MAX: usize = Policy::VALUES_MAX + 500;
+/// Of the exclusions' patterns, so that a request fits in its frame.
+const DERIVED_BYTES_MAX: usize = 48 << 10;
 
 pub const fn checkpoint(at: Checkpoint) -> wire::Checkpoint {
     wire::Checkpoint {
@@ -54,7 +55,7 @@ fn rule(pattern: &Pattern, share: Share) -> site::Rule {
 /// The rules in force: those that every release takes, and those for which an earlier one would reject a whole request.
 pub(crate) fn rules_for_peer(sharing: &Sharing) -> (Vec<site::Rule>, Vec<site::Rule>) {
     // The stored rules get their places first, because an exclusion is enforced here anyway.
-    let mut all = Vec::from_iter(sharing.to_rules());
+    let mut all = Vec::from_iter(rules_that_fit(sharing));
     let room = Policy::VALUES_MAX.saturating_sub(sharing.rules().count());
     let mut derived = 0;
     let further = all.extract_if(.., |(pattern, _)| {
@@ -70,6 +71,26 @@ pub(crate) fn rules_for_peer(sharing: &Sharing) -> (Vec<site::Rule>, Vec<site::R
         all.iter().map(|(pattern, share)| rule(pattern, *share)).collect(),
         further,
     )
+}
+
+/// Further exclusions are only enforced here. An exception below one is needed only if that one is sent.
+fn rules_that_fit(sharing: &Sharing) -> Rules {
+    let stored = BTreeSet::from_iter(sharing.rules().map(|(pattern, _)| pattern));
+    let (mut rules, derived): (Rules, Rules) = sharing
+        .to_rules()
+        .into_iter()
+        .partition(|(pattern, _)| stored.contains(pattern));
+    let mut derived = Vec::from_iter(derived);
+    derived.sort_by_key(|(_, share)| *share == Share::default());
+    let mut bytes = 0;
+    for (pattern, share) in derived.into_iter().take(RULES_MAX - Policy::VALUES_MAX) {
+        bytes += pattern.to_string().len();
+        if bytes > DERIVED_BYTES_MAX {
+            break;
+        }
+        rules.insert(pattern, share);
+    }
+    rules
 }
 
 /// Adds a request's further rules to its others. A site before format 8 cannot store them, and goes without.

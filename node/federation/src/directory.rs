@@ -27,12 +27,13 @@ impl Directory {
 
     /// Whether any rule lets a tenant receive from a peer.
     pub fn receives(&self, tenant: &TenantId, peer: &str) -> bool {
-        self.sharing(tenant, peer).rules().any(|(_, share)| share.receive)
+        let policy = self.policies.get(tenant);
+        policy.is_some_and(|policy| Sharing::stored_rules(policy, peer).any(|share| share.receive))
     }
 
     /// The tenants that have a rule for a peer.
     pub fn tenants(&self, peer: &str) -> Vec<TenantId> {
-        let has_rule = |tenant: &&TenantId| self.sharing(tenant, peer).rules().next().is_some();
+        let has_rule = |tenant: &&TenantId| Sharing::stored_rules(&self.policies[*tenant], peer).next().is_some();
         self.policies.keys().filter(has_rule).cloned().collect()
     }
 }

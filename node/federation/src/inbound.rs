@@ -4,7 +4,7 @@ use subtle::ConstantTimeEq;
 use waggle_compress::Reservation;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::time::Millis;
-use waggle_domain::federation::{BATCH_RECORDS_MAX, Batch, Checkpoint, Record, RecordKey, Refusal, Sharing, Sites};
+use waggle_domain::federation::{BATCH_RECORDS_MAX, Batch, Checkpoint, Record, RecordKey, Refusal, Sites};
 use waggle_domain::graph::memory::{Vector, VectorDraft};
 use waggle_domain::query::federation::feed::{Summary, attributes_digest, digest, has_local_aliases};
 use waggle_domain::state::tables::typed::TenantRows;
@@ -140,7 +140,7 @@ fn advance(expected: wire::Checkpoint, batch: &wire::Batch) -> Result<(Checkpoin
 /// Compares a page of a peer's inventory with these rows. Returns the counts, and the keys of the records to repair.
 pub fn compare(rows: TenantRows<'_>, peer: &str, inventory: &Inventory) -> Result<(Verified, Vec<Vec<u8>>), Error> {
     check_count("records", inventory.records.len(), BATCH_RECORDS_MAX)?;
-    let sharing = Sharing::new(rows.policy(), peer);
+    let sharing = rows.sharing(peer);
     let (mut verified, mut keys) = (
         Verified {
             next: inventory.next,

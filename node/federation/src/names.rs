@@ -1,4 +1,4 @@
-//! Keeps this site's copy of a peer's rules and of its authors' names current, beside the feed.
+//! Keeps this site's copy of a peer's rules, its authors' names and its decisions on projects current, beside the feed.
 
 use std::time::Duration;
 
@@ -6,6 +6,7 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
+use waggle_domain::federation::OfficeRole;
 use waggle_domain::query::federation::authors::Authors;
 use waggle_proto::wire::federation::{AuthorNames, Keys, call, request};
 
@@ -17,15 +18,24 @@ const ASK_EVERY: Duration = Duration::from_secs(5);
 /// The pause after each request, which a busy feed would otherwise repeat for every batch.
 const PAUSE: Duration = Duration::from_millis(200);
 
+/// The decisions of the main office that this site has applied.
+#[derive(Clone, Copy, Default)]
+struct Followed {
+    digest: u64,
+    /// Of this site's policy. After a change here, further projects may cross, or a skipped name may be free.
+    version: u64,
+}
+
 impl Session {
     /// Never returns.
     pub(crate) async fn follow_names(&self, tenant: &TenantId, arrivals: &Notify) {
         let mut stored = None;
+        let mut followed = Followed::default();
         loop {
             let is_supported = self.peer_format().min(self.federation.host.format()) >= FormatVersion::SEVENTH.0;
             let mut is_pending = false;
             if is_supported {
-                match self.update_names(tenant, &mut stored).await {
+                match self.update_names(tenant, &mut stored, &mut followed).await {
                     Ok(pending) => is_pending = pending,
                     // The feed reports what is wrong with the link.
                     Err(error) => {
@@ -41,11 +51,39 @@ impl Session {
     }
 
     /// `stored` is the digest of the names that this site has. Returns whether the peer is still collecting its authors.
-    async fn update_names(&self, tenant: &TenantId, stored: &mut Option<u64>) -> Result<bool, Error> {
+    async fn update_names(
+        &self,
+        tenant: &TenantId,
+        stored: &mut Option<u64>,
+        followed: &mut Followed,
+    ) -> Result<bool, Error> {
         let _permit = self.receiving.acquire().await;
         let mut request = self.request(tenant, request::Kind::Fetch(Keys::default()));
         request.known_names = Some(stored.unwrap_or_default());
+        let directory = self.federation.directory();
+        let version = directory.policies.get(tenant).map_or(0, |policy| policy.version);
+        let is_branch = directory.sharing(tenant, &self.peer.name).role() == Some(OfficeRole::Main);
+        request.known_decisions = is_branch.then_some(if followed.version == version {
+            followed.digest
+        } else {
+            0
+        });
         let mut response = self.exchange(request).await?;
+        if is_branch && !response.decisions.is_empty() {
+            let follow = call::Kind::Follow(std::mem::take(&mut response.decisions));
+            // The names must stay current anyway, because they carry erasures.
+            match self.local(tenant, follow).await {
+                Ok(reply) => {
+                    *followed = Followed {
+                        digest: reply.followed,
+                        version,
+                    }
+                }
+                Err(error) => {
+                    tracing::warn!(peer = self.peer.name, %tenant, %error, "could not follow the main office's projects")
+                }
+            }
+        }
         if let Some(rules) = response.rules.take() {
             self.federation.note_rules(&self.peer.name, tenant, rules);
         }

@@ -150,11 +150,16 @@ impl Packer<'_> {
         has_room && self.bytes <= self.bytes_max
     }
 
-    /// The same for a record, with room for the hidden spans that are added beside a turn.
+    /// The same for a record, with room for the hidden spans that are added beside a turn, and for a note's move.
     fn admit_record(&mut self, key: RecordKey, item: &[u8]) -> bool {
         let fits = self.admit(item);
         if let RecordKey::Turn(id) = key {
             self.bytes += crate::spans::pack(self.rows, id).len();
+        }
+        if let RecordKey::Memory(id) = key
+            && let Some(moved) = self.rows.move_of(id)
+        {
+            self.bytes += id.bytes().len() + waggle_proto::log::encode_move(&moved).len();
         }
         fits && self.bytes <= self.bytes_max
     }

@@ -193,6 +193,7 @@ impl Session {
             has_team_rule: sharing.has_team_rule(),
             sends,
             known_names: None,
+            known_decisions: None,
             further_rules,
         }
     }

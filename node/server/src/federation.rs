@@ -2,14 +2,17 @@
 
 mod admin;
 mod background;
+mod branches;
 mod erasures;
 mod health;
 mod list;
 mod members;
 pub(crate) mod names;
 mod notices;
+mod offices;
 mod overlap;
 mod policy;
+mod projects;
 mod registry;
 mod removals;
 mod shard;
@@ -124,7 +127,12 @@ impl Site {
         if let Some(Kind::ShardPolicy(request)) = &call.kind {
             return Ok(ShardId(request.shard));
         }
-        if call.tenant.is_empty() || matches!(call.kind, Some(Kind::LookUpNames(_) | Kind::StoreNames(_))) {
+        if call.tenant.is_empty()
+            || matches!(
+                call.kind,
+                Some(Kind::LookUpNames(_) | Kind::StoreNames(_) | Kind::Follow(_) | Kind::IsBranch(_))
+            )
+        {
             return Ok(ShardId::META);
         }
         let shard = self.engine.placement.load().shard_of(&tenant_of(&call.tenant)?);
@@ -192,6 +200,12 @@ impl Site {
                 Kind::Directory(_) => Ok(registry::encode(&self.directory())),
                 Kind::LookUpNames(authors) => self.look_up_names(tenant_of(&call.tenant)?, authors.names).await,
                 Kind::StoreNames(names) => self.store_names(&tenant_of(&call.tenant)?, &call.peer, names).await,
+                Kind::Follow(decisions) => {
+                    Box::pin(self.follow(&tenant_of(&call.tenant)?, &call.peer, &decisions)).await
+                }
+                Kind::IsBranch(is_one) => {
+                    Box::pin(self.note_branch(&tenant_of(&call.tenant)?, &call.peer, is_one)).await
+                }
                 Kind::Redeem(redeem) if redeem.asks_for_terms => Box::pin(self.present_terms(&redeem.secret)).await,
                 Kind::Redeem(redeem) => self.redeem(redeem).await,
                 Kind::ShardPolicy(request) => self.shard_policy(&call.tenant, request).await,

@@ -14,6 +14,7 @@ mod curation;
 mod decompose;
 mod delete;
 mod diff;
+mod directory;
 mod documents;
 mod duplicates;
 pub(crate) mod erasure;

@@ -38,6 +38,7 @@ pub struct Database {
     damage: Damage,
     are_compactions_off: parking_lot::Mutex<bool>,
     pub(crate) row_sums: RowSums,
+    pub(crate) policies: crate::tables::PolicyCache,
     pub(crate) log_syncs: parking_lot::Mutex<Latency>,
     pub(crate) tracked: crate::derived::TrackedLock,
     #[cfg(feature = "planted-bugs")]
@@ -91,6 +92,7 @@ impl Database {
             damage,
             are_compactions_off: is_corrupt.into(),
             row_sums: RowSums::default(),
+            policies: crate::tables::PolicyCache::default(),
             log_syncs: Default::default(),
             tracked: Default::default(),
             directory,

@@ -9,6 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use rocksdb::WriteBatch;
 use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::governance::projects::PolicyView;
 use waggle_domain::state::tables::{Area, Key, ReadTables, Row, Tables};
 use waggle_shard::{
     LogId, Position, SnapshotFiles, SnapshotMeta, StateStore, Storage, Transaction, Vote, encode_log_id, encode_vote,
@@ -289,6 +290,10 @@ impl ReadTables for Run<'_> {
 
     fn scan_back(&self, from: &Key, to: &Key, limit: usize) -> Vec<(Key, Row)> {
         self.rows.scan_back(from, to, limit)
+    }
+
+    fn policy_view(&self, key: &Key) -> Arc<PolicyView> {
+        self.rows.policy_view(key)
     }
 }
 

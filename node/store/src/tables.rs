@@ -5,11 +5,12 @@
 //! The domain's port has no room for a failing disk: a fault is kept, the row counts as absent, and whoever owns the
 //! view or transaction asks for the fault before he uses the answer.
 
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use rocksdb::{DBPinnableSlice, ReadOptions, ReadTier, Snapshot};
 use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::governance::projects::PolicyView;
 use waggle_domain::state::tables::{Key, ReadTables, Row};
 use waggle_proto::log::decode_row;
 
@@ -19,9 +20,11 @@ use crate::keys::{self, decode_key, encode_key};
 use crate::open::Database;
 use crate::snapshot;
 
+mod policies;
 mod prefetch;
 mod transaction;
 
+pub(crate) use policies::PolicyCache;
 pub use transaction::ShardTransaction;
 use transaction::Written;
 
@@ -131,6 +134,10 @@ impl ReadTables for ShardView<'_> {
             self.rows.scan(&Written::default(), from, to, limit, Direction::Down),
         )
     }
+
+    fn policy_view(&self, key: &Key) -> Arc<PolicyView> {
+        kept(&self.fault, self.rows.policy_view(key))
+    }
 }
 
 /// What was read, or nothing and a kept fault.
@@ -157,6 +164,7 @@ struct StoredRows<'a> {
     /// Shared by all point reads.
     get_options: ReadOptions,
     reads: ReadCount,
+    last_policy: parking_lot::Mutex<Option<(Key, Arc<PolicyView>)>>,
 }
 
 /// Adds to the metric once, when it is dropped.
@@ -195,19 +203,23 @@ impl<'a> StoredRows<'a> {
             snapshot,
             resident_only,
             reads: ReadCount::default(),
+            last_policy: parking_lot::Mutex::default(),
         }
     }
 
     fn get(&self, key: &Key, bytes: &[u8]) -> Result<Option<Row>, Fault> {
+        let found = self.get_encoded(key, bytes)?;
+        found.map(|value| row_of(KeyKind::of(key), key, &value)).transpose()
+    }
+
+    fn get_encoded(&self, key: &Key, bytes: &[u8]) -> Result<Option<DBPinnableSlice<'a>>, Fault> {
         self.reads.add_one();
-        let kind = KeyKind::of(key);
-        let family = self.database.family(kind.family())?;
-        let found: Option<DBPinnableSlice<'_>> = self
+        let family = self.database.family(KeyKind::of(key).family())?;
+        let found = self
             .database
             .rocks()
-            .get_pinned_cf_opt(family, bytes, &self.get_options)
-            .map_err(|error| Fault::read("read a row", error))?;
-        found.map(|value| row_of(kind, key, &value)).transpose()
+            .get_pinned_cf_opt(family, bytes, &self.get_options);
+        found.map_err(|error| Fault::read("read a row", error))
     }
 
     /// Rows from `from` to `to`, both included, with `written` laid over them. Kinds lie in several families, so a scan

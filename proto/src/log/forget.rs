@@ -2,8 +2,9 @@
 
 use waggle_domain::base::id::{MemoryId, TurnId};
 use waggle_domain::base::time::Millis;
+use waggle_domain::federation::{Move, RevisionId};
 use waggle_domain::graph::hidden::{HiddenSpan, HiddenSpans};
-use waggle_domain::state::forget::{Forget, Watch, WatchChange, Watched, Watches};
+use waggle_domain::state::forget::{Forget, MovedNote, Watch, WatchChange, Watched, Watches};
 
 use super::generated as pb;
 use super::malformed::{Malformed, bounded, id, ids, need, tenant};
@@ -58,6 +59,7 @@ impl Persisted for Forget {
             turns: self.turns.iter().map(|id| id.bytes().to_vec()).collect(),
             hidden: to_messages(&self.hidden),
             batch: self.batch,
+            moves: to_messages(&self.moves),
             owner: self.watch.map_or(0, |(owner, _)| owner),
             watch: self.watch.map(|(_, change)| match change {
                 WatchChange::Deletion => Case::Deletion(true),
@@ -83,6 +85,7 @@ impl Persisted for Forget {
             turns: ids("forget.turns", &m.turns, TurnId::from_bytes)?,
             hidden: from_messages("forget.hidden", m.hidden)?,
             batch: m.batch,
+            moves: from_messages("forget.moves", m.moves)?,
             watch: change.map(|change| (m.owner, change)),
         })
     }
@@ -121,5 +124,58 @@ impl Persisted for Watches {
             });
         }
         Ok(Self { all })
+    }
+}
+
+impl Persisted for MovedNote {
+    type Message = pb::forget::MovedNote;
+
+    fn to_message(&self) -> Self::Message {
+        pb::forget::MovedNote {
+            original: self.original.bytes().to_vec(),
+            copy: self.copy.bytes().to_vec(),
+            expected_version: self.expected_version,
+            is_narrowed: self.is_narrowed,
+        }
+    }
+
+    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
+        Ok(Self {
+            original: memory(&m.original)?,
+            copy: memory(&m.copy)?,
+            expected_version: m.expected_version,
+            is_narrowed: m.is_narrowed,
+        })
+    }
+}
+
+impl Persisted for Move {
+    type Message = pb::NoteMove;
+
+    fn to_message(&self) -> Self::Message {
+        let seen = self.seen.iter().map(RevisionId::to_message);
+        pb::NoteMove {
+            original: self.original.bytes().to_vec(),
+            copy: self.copy.bytes().to_vec(),
+            generation: self.generation,
+            seen: seen
+                .map(|pb::RevisionId { stamp, site }| pb::note_move::Seen { stamp, site })
+                .collect(),
+            is_narrowed: self.is_narrowed,
+        }
+    }
+
+    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
+        let seen = m
+            .seen
+            .into_iter()
+            .map(|pb::note_move::Seen { stamp, site }| pb::RevisionId { stamp, site });
+        Ok(Self {
+            original: memory(&m.original)?,
+            copy: memory(&m.copy)?,
+            generation: m.generation,
+            seen: from_messages("move.seen", seen.collect())?,
+            is_narrowed: m.is_narrowed,
+        })
     }
 }

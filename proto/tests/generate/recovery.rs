@@ -63,6 +63,7 @@ impl Draw {
 
     pub(super) fn forget(&mut self) -> Command {
         Command::Forget(Box::new(Forget {
+            moves: Vec::new(),
             tenant: self.tenant(),
             memories: vec![MemoryId::from_bytes(self.bytes())],
             turns: vec![TurnId::from_bytes(self.bytes())],

@@ -150,6 +150,7 @@ pub(super) const CALLS: &[(&str, &str, &str, Effect, InHistories)] = &[
     ("GET /api/admin/people", "?tenant_id=dev", "{}", Reads, NO_TEXT),
     ("GET /api/admin/policy", "?tenant_id=dev", "{}", Reads, NO_TEXT),
     ("GET /api/admin/projects", "?tenant_id=dev", "{}", Reads, NO_TEXT),
+    ("POST /api/admin/projects", "?tenant_id=dev", r#"{"changes": [{"action": "rename", "name": "$PROJECT", "new_name": "staff"}], "dry_run": true}"#, Reads, Step("rename")),
     ("POST /api/admin/projects/members", "?tenant_id=dev", r#"{"name": "$PROJECT", "add": ["Ben"], "dry_run": true}"#, Reads, Step("restrict")),
     ("POST /api/admin/projects/open", "?tenant_id=dev", r#"{"name": "$PROJECT"}"#, Changes, Step("open")),
     ("POST /api/admin/projects/confirm", "?tenant_id=dev", r#"{"name": "$PROJECT"}"#, Changes, OTHER_WRITE),

@@ -1,5 +1,6 @@
 //! Projects with members: every kind of caller at every tool and route.
 
+mod lifecycle;
 mod managing;
 mod moving;
 mod places;

@@ -72,6 +72,7 @@ impl FakePeer {
             has_team_rule: false,
             sends: Vec::new(),
             known_names: None,
+            known_decisions: None,
             further_rules: Vec::new(),
             kind: Some(Kind::Pull(Pull {
                 large: true,

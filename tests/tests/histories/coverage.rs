@@ -24,6 +24,8 @@ const COMMANDS: &[(InHistories, &str)] = &[
     (Step("add_member"), "project members, repository members"),
     (Step("open"), "project open, repository open"),
     (Step("rename"), "project rename, repository rename"),
+    (Step("finish_project"), "project finish, repository finish"),
+    (Step("remove_project"), "project remove, repository remove"),
     (Step("add_page"), "import"),
     (Step("remove_source"), "source remove"),
     (Step("export"), "export"),
@@ -45,8 +47,8 @@ const COMMANDS: &[(InHistories, &str)] = &[
       page restore, page retire, page show, page trap, page unpin, source list, source show, transcript delete, transcript list, \
       transcript put, transcript stats, transcript sweep, redaction scan"),
     (Exempt("It moves a whole export between the server and another store."), "pull, push, share, migrate-sqlite"),
-    (Exempt("The model's projects, tenant, audiences and policy stay as they are."),
-     "project remove, repository remove, tenant delete, audience team, policy apply"),
+    (Exempt("The model's tenant, audiences and policy stay as they are."),
+     "tenant delete, audience team, policy apply"),
     (Exempt("The model's link stays as it is. The test of operators' actions in `federation` changes one at random."),
      "site evict, site names, site quarantine drop, site quarantine list, site quarantine retry, site remove, site rotate-key, \
       site transit, site trust, site unshare, site verify"),

@@ -20,30 +20,6 @@ const IMPORT: &str = "import_again|add_page|change_page|drop_or_return_page";
 
 const EXCLUSIONS: &[Exclusion] = &[
     Exclusion {
-        fault: "a member who is removed from a pattern still reads a repository that has a guest or a new name",
-        promise: Promise::Leak,
-        after: &["add_member+in=acme/api+project|rename+in=acme/api", "pattern"],
-        sites: 1,
-        history: "
-            1 restrict by=Ana pattern restricted Ben
-            2 store by=Ana in=acme/api fact shared
-            3 add_member in=acme/api project Bot
-            4 remove_member pattern Ben
-        ",
-    },
-    Exclusion {
-        fault: "a new member of a pattern does not read a repository that has a guest or a new name",
-        promise: Promise::Lost,
-        after: &["add_member+in=acme/api+project|rename+in=acme/api", "pattern"],
-        sites: 1,
-        history: "
-            1 restrict by=Ana pattern restricted Ben
-            2 store by=Ana in=acme/api fact shared
-            3 rename in=acme/api
-            4 add_member pattern Bot
-        ",
-    },
-    Exclusion {
         fault: "an erased section returns when a cell or sentence beside it changes",
         promise: Promise::Back,
         after: &["erase_text|erase_memory", "change-beside"],
@@ -94,44 +70,6 @@ const EXCLUSIONS: &[Exclusion] = &[
             3 wait
             4 prune
             5 import_again of=1b
-        ",
-    },
-    Exclusion {
-        fault: "the other site still changes a project that has become read-only",
-        promise: Promise::Lost,
-        after: &["restrict+read-only", "by=Kei"],
-        sites: 2,
-        history: "
-            1 store by=Ana in=shop fact shared
-            2 restrict by=Ana in=shop project read-only Ben
-            3 retire by=Kei of=1a
-        ",
-    },
-    Exclusion {
-        fault: "the other site takes a move for a deletion, and hides the exchange that the note came from",
-        promise: Promise::Lost,
-        after: &["decide", "move"],
-        sites: 2,
-        history: "
-            1 decide by=Ana in=shop
-            2 move by=Ana in=depot of=1a
-        ",
-    },
-    Exclusion {
-        fault: "a move loses the edit that the other site made during an outage",
-        promise: Promise::Lost,
-        after: &[
-            "disconnect",
-            "edit|correct_in_chat|replace|retire|move",
-            "edit|correct_in_chat|replace|retire|move",
-        ],
-        sites: 2,
-        history: "
-            1 store by=Ana in=shop fact shared
-            2 disconnect
-            3 edit by=Kei of=1a
-            4 move by=Ana in=depot of=3a
-            5 reconnect
         ",
     },
 ];

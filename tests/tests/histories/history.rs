@@ -42,7 +42,10 @@ pub(crate) struct History {
     /// The arguments `reason` and `request` are left out for a release that lacks them.
     pub takes_quotes: bool,
     pub has_restarted: bool,
-    pub renamed: BTreeSet<Home>,
+    /// The present names of the projects that were ever renamed.
+    pub renamed: BTreeMap<Home, String>,
+    /// The two projects of `CROSSING` have become the first.
+    pub is_joined: bool,
     /// Those that are not yet recorded, by the step that began them.
     pub conversations: BTreeMap<u32, Conversation>,
     /// Who removed something and its batch in the trash, by the step.
@@ -69,7 +72,8 @@ impl History {
             callers: BTreeMap::new(),
             takes_quotes: false,
             has_restarted: false,
-            renamed: BTreeSet::new(),
+            renamed: BTreeMap::new(),
+            is_joined: false,
             conversations: BTreeMap::new(),
             batches: BTreeMap::new(),
             folders: BTreeMap::new(),
@@ -130,15 +134,16 @@ impl History {
         self.servers.command(&self.callers[who], words)
     }
 
-    /// The name by which a caller knows a home. The second site is not told of a rename.
+    /// The name by which a caller knows a home. During an outage, the second site may not have heard of a rename.
     pub(crate) fn name_of(&self, who: Who, home: Home) -> String {
         if home != PATTERN && is_personal(home) {
-            ".personal".to_owned()
-        } else if self.renamed.contains(home) && who != REMOTE {
-            format!("new-{home}")
-        } else {
-            home.to_owned()
+            return ".personal".to_owned();
         }
+        let new_name = self
+            .renamed
+            .get(home)
+            .filter(|_| who != REMOTE || self.outage.is_none());
+        new_name.map_or(home, String::as_str).to_owned()
     }
 
     /// All pages of `nodes` or `transcripts`.
@@ -247,6 +252,11 @@ impl History {
             return Ok(Outcome::DoesNotApply);
         }
         self.model.step = step.number;
+        let mut step = step.clone();
+        if self.is_joined && CROSSING.contains(&step.project) {
+            step.project = CROSSING[0];
+        }
+        let step = &step;
         let outcome = match (step.operation.run)(self, step) {
             Ok(()) => Outcome::Done,
             Err(error) if error.is::<DoesNotApply>() => return Ok(Outcome::DoesNotApply),

@@ -103,14 +103,15 @@ impl Statement {
     }
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Access {
+    #[default]
     Open,
     ReadOnly,
     Restricted,
 }
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(crate) struct Rule {
     pub access: Access,
     pub members: BTreeSet<Who>,
@@ -121,8 +122,10 @@ pub(crate) struct Model {
     pub statements: Vec<Statement>,
     /// By project or pattern.
     pub rules: BTreeMap<&'static str, Rule>,
-    /// Members of the repository in addition to those of its pattern.
-    pub guests: BTreeSet<Who>,
+    /// Whether the repository's own rule gains the new members of its pattern.
+    pub inherits: bool,
+    /// The projects that are finished or off the list.
+    pub closed: BTreeSet<Home>,
     /// The number of the step that is running.
     pub step: u32,
 }
@@ -134,19 +137,8 @@ pub(crate) fn is_personal(home: Home) -> bool {
 impl Model {
     /// A project's own rule precedes its pattern's.
     pub(crate) fn rule(&self, project: &str) -> Rule {
-        if let Some(rule) = self.rules.get(project) {
-            return rule.clone();
-        }
-        match self.rules.get(PATTERN) {
-            Some(rule) if project == REPOSITORY => Rule {
-                access: rule.access,
-                members: &rule.members | &self.guests,
-            },
-            _ => Rule {
-                access: Access::Open,
-                members: BTreeSet::new(),
-            },
-        }
+        let pattern = self.rules.get(PATTERN).filter(|_| project == REPOSITORY);
+        self.rules.get(project).or(pattern).cloned().unwrap_or_default()
     }
 
     pub(crate) fn reads(&self, who: Who, home: Home) -> bool {
@@ -161,6 +153,11 @@ impl Model {
     pub(crate) fn writes(&self, who: Who, home: Home) -> bool {
         let rule = self.rule(home);
         self.reads(who, home) && (rule.access == Access::Open || rule.members.contains(who))
+    }
+
+    /// A project that is closed still lets its writers delete and retire.
+    pub(crate) fn adds_text(&self, who: Who, home: Home) -> bool {
+        self.writes(who, home) && !self.closed.contains(home)
     }
 
     pub(crate) fn is_private(&self, home: Home) -> bool {

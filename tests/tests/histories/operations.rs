@@ -4,6 +4,7 @@ mod access;
 pub(crate) mod conversations;
 mod erasure;
 mod notes;
+mod projects;
 mod removal;
 mod sites;
 pub(crate) mod sources;
@@ -129,7 +130,13 @@ pub(crate) static OPERATIONS: &[Operation] = &[
     operation("add_member", &["members"], 3, Target::Nothing, &[SCOPES, MEMBERS], access::add_member),
     operation("remove_member", &["members"], 3, Target::Nothing, &[SCOPES, MEMBERS], access::remove_member),
     operation("open", &["members"], 1, Target::Nothing, &[SCOPES], access::open),
-    operation("rename", &["rename"], 2, Target::Nothing, &[], access::rename),
+    operation("inherit", &["members"], 1, Target::Nothing, &[], access::inherit),
+
+    operation("rename", &["rename"], 3, Target::Nothing, &[], projects::rename),
+    operation("join_projects", &["rename"], 2, Target::Nothing, &[], projects::join),
+    operation("finish_project", &["rename"], 1, Target::Nothing, &[], projects::finish),
+    operation("remove_project", &["rename"], 1, Target::Nothing, &[], projects::remove),
+    operation("resume_project", &["rename"], 3, Target::Nothing, &[], projects::resume),
 
     operation("add_page", &["sources"], 3, Target::Nothing, &[], sources::add_page),
     operation("import_again", &["sources"], 3, Target::Filed, &[], sources::import_again),

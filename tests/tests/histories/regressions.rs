@@ -51,3 +51,56 @@ fn the_request_for_a_private_edit_is_hidden() -> Result<()> {
         2 correct_in_chat by=Ana in=shop of=1a chat now
     ")
 }
+
+#[test]
+#[rustfmt::skip]
+fn a_member_who_leaves_a_pattern_leaves_a_repository_with_a_guest() -> Result<()> {
+    holds(1, "
+        1 restrict by=Ana pattern restricted Ben
+        2 store by=Ana in=acme/api fact shared
+        3 add_member in=acme/api project Bot
+        4 remove_member pattern Ben
+    ")
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_new_member_of_a_pattern_reads_a_renamed_repository() -> Result<()> {
+    holds(1, "
+        1 restrict by=Ana pattern restricted Ben
+        2 store by=Ana in=acme/api fact shared
+        3 rename in=acme/api
+        4 add_member pattern Bot
+    ")
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_branch_does_not_change_a_read_only_project() -> Result<()> {
+    holds(2, "
+        1 store by=Ana in=shop fact shared
+        2 restrict by=Ana in=shop project read-only Ben
+        3 retire by=Kei of=1a
+    ")
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_move_hides_no_exchange_at_the_other_site() -> Result<()> {
+    holds(2, "
+        1 decide by=Ana in=shop
+        2 move by=Ana in=depot of=1a
+    ")
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_move_keeps_an_edit_of_the_other_site() -> Result<()> {
+    holds(2, "
+        1 store by=Ana in=shop fact shared
+        2 disconnect
+        3 edit by=Kei of=1a
+        4 move by=Ana in=depot of=3a
+        5 reconnect
+    ")
+}

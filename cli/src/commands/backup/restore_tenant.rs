@@ -17,7 +17,7 @@ use waggle_client::failure::{self, Failure};
 use waggle_client::output::OutputArgs;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
-use waggle_domain::governance::members::Projects;
+use waggle_domain::governance::projects::Projects;
 use waggle_domain::graph::record::Record;
 use waggle_domain::state::recovery::{Difference, RestorePage};
 use waggle_domain::state::tables::typed::TenantRows;
@@ -157,7 +157,8 @@ pub(super) fn run(mut args: Args) -> Result<()> {
     );
     let mut report = Report::new(exists, args.dry_run);
     let staged = backup.read_tenant(tenant, |rows| {
-        let of_backup = Projects::of(&rows.policy());
+        let projects = Projects::of_tenant(&rows.policy());
+        let of_backup = projects.entries().as_ref().clone();
         let is_rollback = exists && !is_copy && origin["source_cluster_id"] == cluster["cluster_id"];
         if is_rollback {
             members::warn_of_opened(&target, &of_backup)?;
@@ -168,6 +169,7 @@ pub(super) fn run(mut args: Args) -> Result<()> {
             target.begin(&number, exists)?;
             if !is_rollback {
                 members::restrict(&target, of_backup, is_copy.then_some(&source))?;
+                members::name_and_finish(&target, &projects, is_copy.then_some(&source))?;
             }
         }
         repeated.missing(rows).for_each(|record| report.leave_out(&record));

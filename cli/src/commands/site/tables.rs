@@ -174,6 +174,16 @@ fn feed(feed: &Feed) -> String {
         );
     }
     text += &line("authors' names", if feed.sends_names { "sent" } else { "not sent" });
+    text += &match feed.peer_role.as_str() {
+        "main_office" => line("projects", "this site follows the peer"),
+        "branch" => line("projects", "the peer follows this site"),
+        _ => line("projects", "each site decides for itself"),
+    };
+    text.extend(
+        feed.differences
+            .iter()
+            .map(|difference| line("not followed", difference)),
+    );
     text.extend(feed.mismatches.iter().map(|mismatch| line("mismatch", mismatch)));
     text += &format!("\nThis site's rules:\n{}", rules(&feed.rules));
     if !feed.peer_rules.is_empty() {

@@ -5,11 +5,14 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use waggle_config::identity::{self, Access};
+use waggle_domain::base::owner::PERSONAL;
+use waggle_domain::base::scope::name_key;
 
 use super::context::{self, Prompt};
 use super::spool::Spool;
 use super::{Args, warn};
 use crate::connect::hooks::Event;
+use crate::failure::Failure;
 use crate::project::Project;
 use crate::responses::AgentContext;
 use crate::sharing;
@@ -80,11 +83,20 @@ pub(super) fn call_gateway(
                 *folder = client.personal_project_or(folder, wanted.is_work_tree)?;
             }
             wanted.projects.dedup();
+            let own = wanted.projects.first().map(String::as_str);
+            let client = client.recorded_in(own.filter(|name| !name_key(name).starts_with(PERSONAL)));
             let ask = |is_wanted: bool, prompt: Option<&Prompt>| {
-                let projects = wanted.projects.iter().filter(|_| is_wanted);
-                projects
-                    .map(|name| context::recall(&client, name, &wanted.folder, prompt))
-                    .collect::<Result<_>>()
+                let mut all = Vec::new();
+                for name in wanted.projects.iter().filter(|_| is_wanted) {
+                    match context::recall(&client, name, &wanted.folder, prompt) {
+                        // The folder has the name of a restricted project, which is not this repository.
+                        Err(error)
+                            if own != Some(name)
+                                && Failure::from_error(&error).code.as_deref() == Some("not_a_member") => {}
+                        recalled => all.push(recalled?),
+                    }
+                }
+                anyhow::Ok(all)
             };
             Ok(Recalled {
                 name: wanted.projects.first().cloned(),

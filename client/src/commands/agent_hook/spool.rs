@@ -337,7 +337,7 @@ fn send(client: &Client, mut handoff: Map<String, Value>) -> Result<Sent> {
     }
     let entered = handoff.shift_remove(ENTERED).unwrap_or_default();
     let entered = entered.as_array().into_iter().flatten().filter_map(Value::as_str);
-    let client = client.naming_projects("waggle-entered", entered);
+    let client = client.naming_projects(crate::client::ENTERED_HEADER, entered);
     send_in_parts(&client, Value::Object(handoff), fallback.as_ref())
 }
 

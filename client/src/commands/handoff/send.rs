@@ -128,7 +128,9 @@ impl Sender<'_> {
     pub(super) fn send(&self, input: &mut Input, report: &mut Report) -> Result<(), Failed> {
         let conversations = input.conversations.clone();
         for conversation in &conversations {
-            match self.send_conversation(input, conversation, report) {
+            let client = &super::entered::client_for(self.client, conversation);
+            let sender = Sender { client, ..*self };
+            match sender.send_conversation(input, conversation, report) {
                 // One conversation that changed since an earlier import must not hold up the others.
                 Err(failed) if failed.is_reused_id() && conversations.len() > 1 => {
                     let place = format!("conversation {}", conversation.session_id);

@@ -33,7 +33,7 @@ pub struct Args {
 }
 
 pub(super) fn run(args: &Args) -> Result<()> {
-    let client = args.client.public()?;
+    let client = args.client.for_reading()?;
     let mut query = Map::new();
     args.scope.put_into(&mut query);
     query.extend(args.kind.as_ref().map(|kind| ("node_type".to_owned(), json!(kind))));

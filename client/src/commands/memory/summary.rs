@@ -46,7 +46,7 @@ fn project(memory: &Memory) -> &str {
     } else if memory.project.is_empty() {
         "all projects"
     } else {
-        &memory.project
+        memory.shown_name.as_ref().unwrap_or(&memory.project)
     }
 }
 

@@ -2,6 +2,7 @@
 
 use anyhow::Result;
 use serde::Deserialize;
+use waggle_domain::base::scope::name_key;
 
 use crate::client::percent;
 use crate::commands::person::Common;
@@ -20,7 +21,11 @@ pub(in crate::commands) struct Project {
     pub(super) suspended: bool,
     listed: bool,
     description: String,
-    other_names: Vec<String>,
+    pub(super) other_names: Vec<String>,
+    shown_name: Option<String>,
+    finished: bool,
+    decided_by: String,
+    inherits_from: String,
     right: String,
 }
 
@@ -48,6 +53,15 @@ pub(in crate::commands) fn is_unsupported(error: &anyhow::Error) -> bool {
 }
 
 impl Project {
+    pub(super) fn shown(&self) -> &str {
+        self.shown_name.as_ref().unwrap_or(&self.name)
+    }
+
+    fn earlier_names(&self) -> String {
+        let all = std::iter::once(&self.name).chain(&self.other_names).map(String::as_str);
+        Vec::from_iter(all.filter(|name| name_key(name) != name_key(self.shown()))).join(", ")
+    }
+
     fn readers(&self) -> &'static str {
         match (self.access.as_str(), self.suspended) {
             ("restricted", true) => "nobody (suspended)",
@@ -61,8 +75,11 @@ impl Project {
 
     /// Who reads it, with the people in each group.
     pub(super) fn to_text(&self) -> String {
-        let name = &self.name;
+        let name = self.shown();
         let mut text = match self.access.as_str() {
+            "restricted" if self.finished => format!("{name:?} is finished. Only its members read it."),
+            "read_only" if self.finished => format!("{name:?} is finished. Everybody reads it."),
+            _ if self.finished => return format!("{name:?} is finished. Everybody reads it.\n"),
             "restricted" => format!("Only its members read and write {name:?}."),
             "read_only" => format!("Everybody reads {name:?}, and only its members write there."),
             _ if !self.listed => {
@@ -72,6 +89,12 @@ impl Project {
         };
         if !self.members_of.is_empty() {
             text += &format!(" They are those of {:?}.", self.members_of);
+        }
+        if !self.inherits_from.is_empty() {
+            text += &format!(" Whoever is added to {:?} is added here too.", self.inherits_from);
+        }
+        if !self.decided_by.is_empty() {
+            text += &format!(" {} has decided that.", self.decided_by);
         }
         if self.suspended {
             text += " It is suspended, so these do not count yet.";
@@ -104,12 +127,16 @@ pub(in crate::commands) fn to_table(projects: &[Project], has_list: bool) -> Str
     let mut rows = Vec::new();
     for project in projects {
         let members = Vec::from_iter(project.members.iter().map(|member| member.name.as_str()));
-        let unlisted = if project.listed { "" } else { " (not listed)" };
+        let state = match (project.finished, project.listed) {
+            (true, _) => " (finished)",
+            (false, true) => "",
+            (false, false) => " (not listed)",
+        };
         rows.push(vec![
-            format!("{}{unlisted}", project.name),
+            format!("{}{state}", project.shown()),
             project.readers().to_owned(),
             members.join(", "),
-            project.other_names.join(", "),
+            project.earlier_names(),
             project.description.clone(),
         ]);
     }
@@ -127,7 +154,7 @@ pub(super) fn show_for(common: &Common, person: &str) -> Result<()> {
             ("provider", _) => "read, and write if they are in its provider's group",
             _ => "read",
         };
-        rows.push(row![project.name, right, project.readers()]);
+        rows.push(row![project.shown(), right, project.readers()]);
     }
     common.output.show(&response, || {
         let rest = elsewhere(response["has_list"] == true);

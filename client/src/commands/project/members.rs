@@ -1,89 +1,17 @@
-//! Changes the members of projects, and asks before anything opens.
+//! Changes the members of projects.
 
 use anyhow::Result;
-use serde::Deserialize;
 use serde_json::{Value, json};
 use waggle_domain::base::scope::name_key;
+use waggle_domain::governance::projects::path_of;
 
-use super::listing::{Named, PATH, Project, names};
+use super::edit::{self, Changed, post as send, unconfirmed};
+use super::listing::{PATH, Project};
 use super::{Add, Confirm, Members, Open};
-use crate::client::{Client, percent};
-use crate::commands::repository::{Change, change_list};
+use crate::client::percent;
+use crate::commands::repository::{self, Change};
 use crate::failure::{self, Failure};
 use crate::output::{agrees, decode, escape, print_error};
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Changed {
-    project: Project,
-    opened: Option<History>,
-    writers_losing_access: Vec<Named>,
-    sites: Vec<String>,
-    warnings: Vec<String>,
-}
-
-#[derive(Deserialize)]
-struct History {
-    memories: u64,
-    turns: u64,
-}
-
-impl Changed {
-    fn to_text(&self) -> String {
-        let mut text = self.project.to_text();
-        if !self.writers_losing_access.is_empty() {
-            let lost = if self.project.access == "restricted" {
-                "read or write"
-            } else {
-                "write"
-            };
-            let writers = names(&self.writers_losing_access);
-            text += &format!("These recent writers can no longer {lost} there: {writers}.\n");
-        }
-        if !self.sites.is_empty() {
-            let sites = self.sites.join(", ");
-            text += &match self.opened {
-                Some(_) => format!("It now crosses to {sites}.\n"),
-                None => {
-                    format!("It does not cross to {sites}. Any earlier copies there stay, so restrict it there too.\n")
-                }
-            };
-        }
-        for warning in &self.warnings {
-            text += &format!("Note: {warning}.\n");
-        }
-        text
-    }
-}
-
-fn unconfirmed(what: &str) -> anyhow::Error {
-    let failure = Failure::new(failure::USAGE, format!("nothing was {what}"));
-    failure.next("answer the question at a terminal, or pass --yes").into()
-}
-
-/// Sends a change. If it would open a restricted project, this shows its size and asks first.
-fn send(client: &Client, path: &str, mut body: Value, mut is_confirmed: bool) -> Result<Value> {
-    if !is_confirmed {
-        body["dry_run"] = json!(true);
-        let planned: Changed = decode(&client.post(path, &body)?)?;
-        if let Some(History { memories, turns }) = planned.opened {
-            let name = &planned.project.name;
-            print_error(&format!(
-                "Everybody could then read the whole history of {name:?} (memories: {memories}, turns of conversations: {turns})."
-            ));
-            if !planned.sites.is_empty() {
-                print_error(&format!("It would also cross to {}.", planned.sites.join(", ")));
-            }
-            if !agrees("Go on? [y/N] ") {
-                return Err(unconfirmed("opened"));
-            }
-            is_confirmed = true;
-        }
-    }
-    body["dry_run"] = json!(false);
-    body["confirm"] = json!(is_confirmed);
-    client.post(path, &body)
-}
 
 /// `--members ""` names nobody.
 fn given(members: &[String]) -> Vec<&str> {
@@ -93,38 +21,75 @@ fn given(members: &[String]) -> Vec<&str> {
 
 pub(super) fn add(args: &Add) -> Result<()> {
     let (projects, common) = (&args.projects.names, &args.projects.common);
+    let Some(members) = args.members.as_deref().map(given) else {
+        return repository::change_and_show(common, &Change::Add(projects));
+    };
     let (client, tenant) = common.connect()?;
-    let (mut changes, mut report) = (Vec::new(), String::new());
-    // Members come first, so that a project is at no moment listed and open.
-    if let Some(members) = &args.members {
-        let path = format!("{PATH}/members?tenant_id={tenant}");
-        for name in projects {
-            let body = json!({"name": name, "members": given(members), "everybody_reads": args.everybody_reads, "create": true});
-            let changed = send(&client, &path, body, args.yes)?;
-            report += &format!("{}\n", decode::<Changed>(&changed)?.to_text());
-            changes.push(changed);
+    let mut changes = Change::Add(projects).to_edits();
+    for name in projects {
+        changes.push(
+            json!({"action": "members", "name": name, "members": members, "everybody_reads": args.everybody_reads}),
+        );
+    }
+    let mut edited = match edit::send(&client, tenant, &changes, args.yes)? {
+        Some(edited) => edited,
+        None => {
+            // Members come first, so that a project is at no moment listed and open.
+            let path = format!("{PATH}/members?tenant_id={tenant}");
+            let mut changes = Vec::new();
+            for name in projects {
+                let body =
+                    json!({"name": name, "members": members, "everybody_reads": args.everybody_reads, "create": true});
+                changes.push(send(&client, &path, body, args.yes)?);
+            }
+            let mut edited = repository::replace_list(&client, tenant, &Change::Add(projects))?;
+            edited["changes"] = changes.into();
+            edited
+        }
+    };
+    let report = decode::<Changed>(&edited)?.to_text();
+    // Programs of release 0.6.0 read the sites from each change.
+    if let Some(sites) = edited.get("sites").cloned() {
+        for change in edited["changes"].as_array_mut().into_iter().flatten() {
+            change["sites"] = sites.clone();
         }
     }
-    let (mut response, list) = change_list(&client, tenant, &Change::Add(projects))?;
-    if !changes.is_empty() {
-        response["changes"] = changes.into();
-    }
-    common.output.show(&response, || report + &list)
+    let (response, list) = repository::after_change(&client, tenant, &edited)?;
+    common.output.show(&response, || format!("{report}\n{list}"))
 }
 
 pub(super) fn change(args: &Members) -> Result<()> {
     let (client, tenant) = args.common.connect()?;
     let everybody_reads = (args.everybody_reads || args.only_members).then_some(args.everybody_reads);
-    if args.add.is_empty() && args.remove.is_empty() && everybody_reads.is_none() {
+    if args.add.is_empty() && args.remove.is_empty() && everybody_reads.is_none() && !args.inherit {
         let mut found = client.get(&format!("{PATH}?tenant_id={tenant}&name={}", percent(&args.name)))?;
         let response = json!({"project": found["projects"][0].take()});
         let project: Project = decode(&response["project"])?;
         return args.common.output.show(&response, || project.to_text());
     }
-    let body = json!({"name": args.name, "add": given(&args.add), "remove": given(&args.remove), "everybody_reads": everybody_reads});
-    let response = send(&client, &format!("{PATH}/members?tenant_id={tenant}"), body, args.yes)?;
+    let mut body = json!({"name": args.name, "add": given(&args.add), "remove": given(&args.remove), "everybody_reads": everybody_reads});
+    let response = if args.inherit {
+        body["action"] = json!("members");
+        body["inherit"] = json!(true);
+        let edited = edit::send(&client, tenant, &[body], args.yes)?;
+        as_one_change(edited.ok_or_else(|| edit::needs_upgrade("let a project inherit members"))?)
+    } else {
+        send(&client, &format!("{PATH}/members?tenant_id={tenant}"), body, args.yes)?
+    };
     let changed: Changed = decode(&response)?;
     args.common.output.show(&response, || changed.to_text())
+}
+
+/// The response to a request with one change, in the form of the route for members.
+fn as_one_change(mut edited: Value) -> Value {
+    let mut changed = edited["changes"][0].take();
+    for field in ["sites", "reached", "missed", "warnings"] {
+        let both = [&changed[field], &edited[field]]
+            .into_iter()
+            .filter_map(Value::as_array);
+        changed[field] = both.flatten().cloned().collect();
+    }
+    changed
 }
 
 pub(super) fn open(args: &Open) -> Result<()> {
@@ -140,15 +105,18 @@ pub(super) fn confirm(args: &Confirm) -> Result<()> {
     let response = client.get(&format!("{PATH}?tenant_id={tenant}"))?;
     let mut suspended: Vec<Project> = decode(&response["projects"])?;
     suspended.retain(|project| project.suspended && project.members_of.is_empty());
-    let key = |name: &str| name_key(name.strip_suffix("/*").unwrap_or(name));
+    let is_called = |project: &Project, name: &str| {
+        let mut names = project.other_names.iter().chain([&project.name]);
+        names.any(|own| name_key(path_of(own)) == name_key(path_of(name)))
+    };
     for name in &args.names {
-        if suspended.iter().all(|project| key(&project.name) != key(name)) {
+        if suspended.iter().all(|project| !is_called(project, name)) {
             let failure = Failure::new(failure::NOT_FOUND, format!("{name:?} is no suspended project"));
             return Err(failure.next("see `waggle project list`").into());
         }
     }
     if !args.names.is_empty() {
-        suspended.retain(|project| args.names.iter().any(|name| key(name) == key(&project.name)));
+        suspended.retain(|project| args.names.iter().any(|name| is_called(project, name)));
     }
     if !args.yes && !suspended.is_empty() {
         for project in &suspended {

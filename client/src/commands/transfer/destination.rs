@@ -121,7 +121,10 @@ impl Destination {
             None | Some("") => {
                 "everybody in the tenant and their end users, unless a record names its project".to_owned()
             }
-            Some(project) => format!("everybody who reads the project {project}"),
+            Some(project) => {
+                let shown = report["scope"]["shown_name"].as_str().unwrap_or(project);
+                format!("everybody who reads the project {shown}")
+            }
         };
         let mut conflicts = report["conflicts"].as_array().into_iter().flatten();
         let has_strays = conflicts.any(|conflict| {

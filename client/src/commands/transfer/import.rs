@@ -79,10 +79,14 @@ pub struct Import {
 pub fn import(args: Import) -> Result<()> {
     let (client, output) = (args.client.public()?, args.output);
     let detail = args.detail;
-    let report = match args.file.clone() {
+    let project = args.how.project.clone();
+    let mut report = match args.file.clone() {
         Some(path) => import_path(&path, args, &client)?,
         None => import_found(&args, &client)?,
     };
+    if !io::stdout().is_terminal() {
+        super::report::withhold_restricted(&mut report, &client, project.as_deref());
+    }
     output.show(&report, || describe(&report, detail))?;
     check_complete(&report)
 }

@@ -3,9 +3,10 @@
 use anyhow::Result;
 use serde_json::Value;
 
+use crate::client::Client;
 use crate::failure::{self, Failure};
 use crate::output::{Detail, cell, decode};
-use crate::responses::{ImportConflicts, ImportReport};
+use crate::responses::{ImportConflicts, ImportReport, Me};
 
 const QUOTED_CHARS_MAX: usize = 120;
 
@@ -109,6 +110,27 @@ fn of_source(report: &Value) -> String {
         lines.push(format!("{path}: {hint}{}", correction.unwrap_or_default()));
     }
     lines.iter().flat_map(|line| [line, "\n"]).collect()
+}
+
+/// Takes stored text out of a report that goes into a pipe, and so into the log of a CI job or an agent's conversation.
+pub(super) fn withhold_restricted(report: &mut Value, client: &Client, project: Option<&str>) {
+    let Some(conflicts) = report
+        .get_mut("conflicts")
+        .and_then(Value::as_array_mut)
+        .filter(|all| !all.is_empty())
+    else {
+        return;
+    };
+    // Without a project, the files name theirs.
+    let is_open = |me: Me| project.map_or(me.restricted_projects.is_empty(), |name| !me.restricts(name));
+    if client.me().is_ok_and(is_open) {
+        return;
+    }
+    for conflict in conflicts {
+        for field in ["base", "vault", "current", "file"] {
+            conflict.get_mut(field).map(Value::take);
+        }
+    }
 }
 
 #[cfg(test)]

@@ -236,6 +236,7 @@ fn of_federation(federate: &Federate) -> Option<Activity> {
         | Action::NoteSearch(_)
         | Action::Hide(_)
         | Action::HideSpans(..)
+        | Action::NoteMoves(_)
         | Action::Settle(_) => {
             return None;
         }

@@ -1,11 +1,12 @@
-//! The audit events of a policy that changes the members of projects. They name the project, as the policy itself does.
+//! The audit events of a policy that changes the members, names or states of projects. They name the project, as the policy itself does.
 
 use std::collections::BTreeSet;
 
 use super::Writer;
 use crate::base::time::Millis;
 use crate::governance::audit::{Activity, Chain, RESOURCE_IDS_MAX};
-use crate::governance::members::{Entry, Member, Projects};
+use crate::governance::members::{Entry, Member};
+use crate::governance::projects::{Projects, path_of};
 use crate::state::command::{self, Command};
 use crate::state::tables::{ReadTables, Tables, typed};
 
@@ -19,13 +20,20 @@ pub(in crate::apply) fn activities(tables: &dyn ReadTables, command: &Command) -
     let Command::SetPolicy(tenant, policy) = command else {
         return Vec::new();
     };
-    let before = Projects::of(&typed::tenant_policy(tables, tenant));
-    let after = Projects::of(policy);
-    let keys = BTreeSet::from_iter(before.entries().chain(after.entries()).map(|(key, _)| key));
+    let before = Projects::of_tenant(&typed::tenant_policy(tables, tenant));
+    let after = Projects::of_tenant(policy);
+    let mut activities = of_names_and_states(&before, &after);
+    let keys = BTreeSet::from_iter(
+        before
+            .entries()
+            .iter()
+            .chain(after.entries().iter())
+            .map(|(key, _)| key),
+    );
     let open = Entry::default();
-    let mut activities = Vec::new();
     for key in keys {
-        let [old, new] = [&before, &after].map(|projects| projects.nearest(key).map_or(&open, |(_, entry)| entry));
+        let [old, new] =
+            [&before, &after].map(|projects| projects.entries().nearest(key).map_or(&open, |(_, entry)| entry));
         if old.access != new.access {
             let changed = Activity::new(ACCESS_CHANGED, "update", "project");
             activities.push(changed.on([key]).count(new.access.word(), 1));
@@ -42,6 +50,26 @@ pub(in crate::apply) fn activities(tables: &dyn ReadTables, command: &Command) -
             for some in members.chunks(MEMBERS_PER_EVENT) {
                 activities.push(Activity::new(MEMBERS_CHANGED, action, "project").on([key]).on(some));
             }
+        }
+    }
+    activities
+}
+
+/// Only a policy of format 9 has these settings.
+fn of_names_and_states(before: &Projects, after: &Projects) -> Vec<Activity> {
+    let names = before.names().into_iter().chain(after.names());
+    let mut activities = Vec::new();
+    for key in BTreeSet::from_iter(names.map(|name| after.list().key_of(path_of(name)))) {
+        if before.shown_name(&key) != after.shown_name(&key) {
+            activities.push(Activity::new("project.renamed", "update", "project").on([&key]));
+        }
+        if before.is_finished(&key) != after.is_finished(&key) {
+            let event = if after.is_finished(&key) {
+                "project.finished"
+            } else {
+                "project.resumed"
+            };
+            activities.push(Activity::new(event, "update", "project").on([&key]));
         }
     }
     activities

@@ -194,7 +194,7 @@ impl Records<'_, '_> {
         let known = self.state.tracked.len();
         self.state
             .tracked
-            .extend(Sharing::patterns(&self.tx.rows().policy()).cloned());
+            .extend(Sharing::patterns(&self.tx.rows().policy_view().settings.tenant).cloned());
         check_count(
             "patterns ever shared by a tenant",
             self.state.tracked.len(),

@@ -2,7 +2,7 @@
 
 use super::records::Records;
 use crate::base::removal_flag::RemovalFlag;
-use crate::federation::{FederationKey, PeerView, Pulled, Record, RecordKey, Rules, Sharing};
+use crate::federation::{FederationKey, PeerView, Pulled, Record, RecordKey, Rules};
 use crate::query::federation::feed::{BACKLOG_MAX, Outbound};
 use crate::state::federation_rows::FederationRow;
 
@@ -26,7 +26,7 @@ impl Records<'_, '_> {
     /// from before format 3, may then be clean-ups, and are no longer for it.
     fn withdraw_clean_ups(&mut self, peer: &str) {
         let rows = self.tx.rows();
-        let (view, ours) = (rows.peer_view(peer), Sharing::new(rows.policy(), peer));
+        let (view, ours) = (rows.peer_view(peer), rows.sharing(peer));
         for key in self.waiting(peer, &view) {
             let reach = self.tx.rows().reach(key);
             if reach

@@ -118,7 +118,7 @@ impl Records<'_, '_> {
 
     /// The peers that get this record's changes now.
     pub(super) fn receivers(&self, record: &Record) -> BTreeSet<String> {
-        self.tx.rows().receivers(&self.tx.rows().policy(), record)
+        self.tx.rows().receivers(record)
     }
 
     /// Whether only this site's copy of a deleted record is gone.

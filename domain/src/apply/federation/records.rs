@@ -44,6 +44,7 @@ pub(super) struct Records<'t, 'a> {
     pub(super) erased_evidence: Vec<(MemoryId, Evidence)>,
     /// The command has added one to the feed.
     pub(super) has_tombstones: bool,
+    pub(super) meetings: super::moves::Meetings,
 }
 
 impl<'t, 'a> Records<'t, 'a> {
@@ -62,6 +63,7 @@ impl<'t, 'a> Records<'t, 'a> {
             renewed: BTreeMap::new(),
             erased_evidence: Vec::new(),
             has_tombstones: false,
+            meetings: Default::default(),
         }
     }
 

@@ -11,7 +11,7 @@ use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, MemoryId};
 use crate::base::removal_flag::RemovalFlag;
 use crate::base::time::Millis;
-use crate::federation::{Record, RecordKey, Revision, Sharing, Value};
+use crate::federation::{Record, RecordKey, Revision, Value};
 use crate::governance::erasure::record::{ErasureRecord, SelectorKind};
 use crate::graph::attributes::Provenance;
 use crate::graph::hidden::HiddenSpans;
@@ -79,7 +79,7 @@ impl Records<'_, '_> {
 
     /// A peer may hide what it could also delete.
     pub(super) fn hide(&mut self, peer: &str, all: &[HiddenPassages]) {
-        let sharing = Sharing::new(self.tx.rows().policy(), peer);
+        let sharing = self.tx.rows().sharing(peer);
         for passages in all
             .iter()
             .filter(|passages| sharing.of_project(&passages.project_key).receive)
@@ -94,7 +94,7 @@ impl Records<'_, '_> {
 
     /// The same from format 8. The memories still have their evidence, because their tombstones follow.
     pub(super) fn hide_spans(&mut self, peer: &str, deleted: &[MemoryId], all: &[HiddenSpans]) {
-        let sharing = Sharing::new(self.tx.rows().policy(), peer);
+        let sharing = self.tx.rows().sharing(peer);
         for id in deleted {
             let Some(memory) = self.tx.rows().memory(*id) else {
                 continue;

@@ -10,7 +10,7 @@ use crate::base::owner::person_of;
 use crate::base::removal_flag::RemovalFlag;
 use crate::base::time::Millis;
 use crate::federation::site_of;
-use crate::governance::members::{Access, Projects};
+use crate::governance::members::Access;
 use crate::graph::attributes::Provenance;
 use crate::graph::attributes::facts::{LineFacts, Standing};
 use crate::graph::chronology::EVIDENCE_MAX;
@@ -201,8 +201,8 @@ fn remove_clause(tx: &mut Transaction<'_>, clause: MemoryId, evidence: &Evidence
 fn originals_of(tx: &Transaction<'_>, copy: &Memory) -> Vec<MemoryId> {
     let mut originals = tx.rows().line(copy).originals();
     if !originals.is_empty() {
-        let projects = Projects::of(&tx.rows().policy());
-        let has_members = |original: Memory| projects.access(&original.scope.project_key()) != Access::Open;
+        let projects = tx.rows().project_settings();
+        let has_members = |original: Memory| projects.entries().access(&original.scope.project_key()) != Access::Open;
         originals.retain(|id| !tx.rows().memory(*id).is_some_and(has_members));
     }
     originals

@@ -37,7 +37,7 @@ pub fn owed(rows: TenantRows<'_>, peer: &str, after: Option<RecordKey>) -> Owed 
         return owed;
     }
     let view = rows.peer_view(peer);
-    let ours = Sharing::new(rows.policy(), peer).to_rules();
+    let ours = rows.sharing(peer).to_rules();
     let terms = view
         .terms
         .last()
@@ -131,7 +131,7 @@ pub fn speaks_for(rows: TenantRows<'_>, record: &Record, peer: &str, writer: &st
         .terms
         .into_iter()
         .map(|terms| Sharing::from_rules(terms.ours));
-    let mut all = earlier.chain([Sharing::new(rows.policy(), peer)]);
+    let mut all = earlier.chain([rows.sharing(peer)]);
     writer == peer
         || all.any(|sharing| {
             let share = rows.share_of(&sharing, record);

@@ -91,7 +91,7 @@ impl<'a> Outbound<'a> {
             rows,
             site,
             peer,
-            ours: Sharing::new(rows.policy(), peer),
+            ours: rows.sharing(peer),
             theirs: theirs.cloned(),
             sources: None,
             peer_format: None,

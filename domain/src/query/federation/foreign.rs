@@ -29,7 +29,7 @@ fn visit(rows: TenantRows<'_>, mut each: impl FnMut(&Record, &str, &Scope)) {
 
 /// The peers at which a clear would delete what another site wrote.
 pub fn sites_losing(rows: TenantRows<'_>, target: &ClearTarget) -> BTreeSet<String> {
-    let policy = rows.policy();
+    let policy = rows.settings().tenant;
     let (project, session) = match target {
         ClearTarget::All => (None, None),
         ClearTarget::Project(project) => (Some(name_key(project)), None),
@@ -38,7 +38,7 @@ pub fn sites_losing(rows: TenantRows<'_>, target: &ClearTarget) -> BTreeSet<Stri
     let is_sent = |peer: &str| {
         project
             .as_ref()
-            .is_none_or(|key| Sharing::new(policy.clone(), peer).of_project(key).send)
+            .is_none_or(|key| rows.sharing(peer).of_project(key).send)
     };
     let mut sites = BTreeSet::new();
     if !Sharing::peers(&policy).any(is_sent) {
@@ -50,7 +50,7 @@ pub fn sites_losing(rows: TenantRows<'_>, target: &ClearTarget) -> BTreeSet<Stri
         let is_cleared =
             project.as_ref().is_none_or(|project| *project == key) && session.is_none_or(|id| *id == scope.session_id);
         if is_cleared && seen.insert(key) {
-            sites.extend(rows.receivers(&policy, record));
+            sites.extend(rows.receivers(record));
         }
     });
     sites

@@ -12,6 +12,12 @@ impl TenantRows<'_> {
     pub fn relaying_site(&self, memory: &Memory) -> Option<String> {
         let own = self.feed_state()?.site;
         let text = self.record(RecordKey::Memory(memory.id))?.heads.pop()?;
+        if text.id.site != own
+            && self.has_flag_key(self.known_wording(memory.id, memory))
+            && self.speaker_of(memory).is_none()
+        {
+            return None;
+        }
         let editor = self.editor_of(memory);
         let speaker = self.speaker_of(memory).filter(|_| editor.is_none());
         let writer = editor.as_ref().or(speaker.as_ref()).unwrap_or(&memory.author);

@@ -7,7 +7,6 @@ use crate::base::time::Stamp;
 use crate::federation::{
     BATCH_RECORDS_MAX, FederationKey, PeerState, PeerView, Quarantined, Reach, Record, RecordKey, Sharing, site_of,
 };
-use crate::governance::policy::Policy;
 use crate::state::federation_rows::{FederationRow, FeedState};
 use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Row, TenantKey};
@@ -44,7 +43,8 @@ impl TenantRows<'_> {
     /// Whether the installed policy shares data that has no records yet.
     pub fn needs_scan(&self) -> bool {
         let state = self.feed_state().unwrap_or_default();
-        state.scan.is_some() || Sharing::patterns(&self.policy()).any(|pattern| !state.tracked.contains(pattern))
+        state.scan.is_some()
+            || Sharing::patterns(&self.policy_view().settings.tenant).any(|pattern| !state.tracked.contains(pattern))
     }
 
     pub fn record(&self, key: RecordKey) -> Option<Record> {
@@ -87,16 +87,18 @@ impl TenantRows<'_> {
     }
 
     /// The peers that get this record's changes under the installed `policy`.
-    pub(crate) fn receivers(&self, policy: &Policy, record: &Record) -> BTreeSet<String> {
+    pub(crate) fn receivers(&self, record: &Record) -> BTreeSet<String> {
+        let view = self.policy_view();
         let tombstone = Record::tombstone(record.key, record.projects.clone());
         let readership = self.readership(&tombstone);
         let receives = |peer: &&str| {
-            Sharing::new(policy.clone(), peer)
-                .of_record_for(&tombstone, readership)
-                .send
+            Sharing::of_view(&view, peer).of_record_for(&tombstone, readership).send
                 && self.peer_view(peer).accepts_for(&tombstone, readership)
         };
-        Sharing::peers(policy).filter(receives).map(str::to_owned).collect()
+        Sharing::peers(&view.settings.tenant)
+            .filter(receives)
+            .map(str::to_owned)
+            .collect()
     }
 
     /// `None` for a deletion from before format 3, which is for every peer.

@@ -1,8 +1,10 @@
 //! Tables over other tables: writes stay in memory and are thrown away, so that a command can be tried out.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use super::{Area, Key, ReadTables, Row, Tables};
+use crate::governance::projects::PolicyView;
 
 /// Writes over rows that stay as they are.
 pub struct Overlay<'a> {
@@ -103,6 +105,13 @@ impl ReadTables for Overlay<'_> {
             self.below.scan_back(from, to, wanted)
         };
         self.merged(from, to, rows).into_iter().rev().take(limit).collect()
+    }
+
+    fn policy_view(&self, key: &Key) -> Arc<PolicyView> {
+        if self.hides(key) || self.hides(&Key::Shard(super::ShardKey::ClusterPolicy)) {
+            return super::decode_policies(self, key);
+        }
+        self.below.policy_view(key)
     }
 }
 

@@ -25,7 +25,7 @@ use crate::state::retries::first_outcome;
 mod evidence;
 mod fingerprints;
 mod history;
-mod members;
+mod policies;
 mod read_ahead;
 mod restricted;
 

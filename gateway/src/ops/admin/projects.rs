@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use waggle_domain::base::scope::name_key;
-use waggle_domain::governance::members::{Access, Entry, Member, Membership, Projects, Standings};
+use waggle_domain::governance::members::{Access, Member};
 use waggle_domain::governance::permissions::{Permissions, Right};
-use waggle_domain::governance::repositories::Repositories;
+use waggle_domain::governance::projects::{Membership, Projects, Standings, path_of};
 
 use super::erase::target;
 use crate::ops::people::{self, Person};
@@ -30,6 +30,16 @@ output! {
 
     pub(crate) struct Project {
         name: String,
+        /// What people call it since a rename.
+        shown_name?: String,
+        /// The name under which its memory is stored, if that is another.
+        stored_as?: String,
+        /// It takes no new text.
+        finished?: bool,
+        /// The site that has finished it or made it read-only, if that is another.
+        decided_by?: String,
+        /// It has members of its own, and also gets whoever is added to this pattern.
+        inherits_from?: String,
         /// `open`, `read_only` or `restricted`.
         access: &'static str,
         members: Vec<ProjectMember>,
@@ -55,18 +65,17 @@ output! {
     }
 }
 
-/// A tenant's projects with their members, and its list.
-pub(super) async fn fetch(cx: &Context<'_>, tenant: &str) -> Result<(Projects, Repositories), Fault> {
+/// A tenant's projects with their members.
+pub(super) async fn fetch(cx: &Context<'_>, tenant: &str) -> Result<Projects, Fault> {
     let request = wire::PeopleRequest {
         tenant: tenant.to_owned(),
         sharing: true,
         with_members: true,
+        known_projects: Some(0),
         ..Default::default()
     };
     let found = cx.send_meta(request).await?.sharing.unwrap_or_default();
-    let mut list = Repositories::new(found.has_list.then_some(found.repositories), found.aliases);
-    list.descriptions = found.descriptions;
-    Ok((found.projects.into_iter().map(Entry::from).collect(), list))
+    crate::sharing::projects_in(&found)
 }
 
 /// A person, and the groups that they are in.
@@ -77,22 +86,66 @@ pub(super) fn member_as(id: &str, groups: &[String]) -> BTreeSet<Member> {
 }
 
 /// A tenant's projects and people.
-pub(super) struct Directory {
-    pub(super) projects: Projects,
-    pub(super) list: Repositories,
+#[derive(Clone)]
+pub(in crate::ops) struct Directory {
+    pub(super) projects: Arc<Projects>,
     /// By ID.
-    people: BTreeMap<String, Person>,
+    people: Arc<BTreeMap<String, Person>>,
+    /// The IDs of those with a name, by its key.
+    named: Arc<BTreeMap<String, Vec<String>>>,
+    /// By the key of the group.
+    groups: Arc<BTreeMap<String, Vec<PersonName>>>,
 }
 
 impl Directory {
-    pub(super) async fn read(cx: &Context<'_>, tenant: &str) -> Result<Self, Fault> {
-        let (projects, list) = fetch(cx, tenant).await?;
-        let people = people::all(cx).await?.into_iter();
+    pub(in crate::ops) async fn read(cx: &Context<'_>, tenant: &str) -> Result<Self, Fault> {
+        let projects = Arc::new(fetch(cx, tenant).await?);
+        let mut people = people::all(cx).await?;
+        people.sort_by(|a, b| a.name.cmp(&b.name));
+        let mut named: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        let mut groups: BTreeMap<String, Vec<PersonName>> = BTreeMap::new();
+        for person in &people {
+            named.entry(name_key(&person.name)).or_default().push(person.id.clone());
+            for group in person.groups.iter().filter(|_| person.removed_at.is_none()) {
+                groups.entry(name_key(group)).or_default().push(PersonName {
+                    id: person.id.clone(),
+                    name: person.name.clone(),
+                });
+            }
+        }
         Ok(Self {
             projects,
-            list,
-            people: people.map(|person| (person.id.clone(), person)).collect(),
+            people: Arc::new(people.into_iter().map(|person| (person.id.clone(), person)).collect()),
+            named: Arc::new(named),
+            groups: Arc::new(groups),
         })
+    }
+
+    /// The same people, with the projects of a node's reply.
+    pub(super) fn with(&self, packed: &[u8]) -> Result<Self, Fault> {
+        let projects = wire::EditedProjects::unpack(packed).ok_or_else(Fault::internal)?;
+        Ok(Self {
+            projects: Arc::new(projects),
+            ..self.clone()
+        })
+    }
+
+    /// The shown names of the projects in which nobody else is a member.
+    pub(in crate::ops) fn depending_on(&self, id: &str) -> BTreeSet<String> {
+        let own = self.people.get(id).filter(|person| person.removed_at.is_none());
+        let own = own.map(|person| member_as(id, &person.groups)).unwrap_or_default();
+        let has_another = |member: &Member| match member {
+            Member::Person(other) => other.as_str() != id,
+            Member::Group(group) => self.people_in(group).iter().any(|other| other.id != id),
+            Member::ProviderGroup(_) => true,
+        };
+        let mut names = BTreeSet::new();
+        for (_, entry) in self.projects.entries().iter() {
+            if !entry.members.is_disjoint(&own) && !entry.members.iter().any(has_another) {
+                names.insert(self.projects.shown(&entry.name).to_owned());
+            }
+        }
+        names
     }
 
     /// By ID, or else by name. Of several with one name, one who has not been removed is meant.
@@ -100,8 +153,8 @@ impl Directory {
         if let Some(person) = self.people.get(given.trim()) {
             return Ok(person);
         }
-        let key = name_key(given);
-        let mut named = Vec::from_iter(self.people.values().filter(|person| name_key(&person.name) == key));
+        let ids = self.named.get(&name_key(given)).into_iter().flatten();
+        let mut named = Vec::from_iter(ids.filter_map(|id| self.people.get(id)));
         if named.iter().any(|person| person.removed_at.is_none()) {
             named.retain(|person| person.removed_at.is_none());
         }
@@ -124,18 +177,8 @@ impl Directory {
         }
     }
 
-    pub(super) fn people_in(&self, group: &str) -> Vec<PersonName> {
-        let mut names = Vec::new();
-        for person in self.people.values().filter(|person| person.removed_at.is_none()) {
-            if person.groups.iter().any(|own| name_key(own) == group) {
-                names.push(PersonName {
-                    id: person.id.clone(),
-                    name: person.name.clone(),
-                });
-            }
-        }
-        names.sort_by(|a, b| a.name.cmp(&b.name));
-        names
+    pub(super) fn people_in(&self, group: &str) -> &[PersonName] {
+        self.groups.get(group).map_or(&[], Vec::as_slice)
     }
 
     /// What a node would decide for a person who has no rules, apart from the groups of a provider.
@@ -145,7 +188,7 @@ impl Directory {
             member_as: member_as(id, groups),
             ..Membership::default()
         };
-        let standings = Standings::new(self.projects.clone(), self.list.clone(), &membership);
+        let standings = Standings::new(Arc::clone(&self.projects), Arc::new(membership));
         Permissions::of_viewer(None, &Arc::default()).with_standings(Some(Arc::new(standings)))
     }
 
@@ -158,7 +201,7 @@ impl Directory {
         };
         let kind = match (member, self.people.get(&shown.id)) {
             (Member::Group(group), _) => {
-                shown.people = self.people_in(group);
+                shown.people = self.people_in(group).to_vec();
                 "group"
             }
             (Member::ProviderGroup(_), _) => "provider_group",
@@ -177,14 +220,26 @@ impl Directory {
     }
 
     /// `name` is a project or an entry of the list.
-    pub(super) fn describe(&self, name: &str) -> Project {
-        let path = name.strip_suffix("/*").unwrap_or(name);
-        let names = self.list.names_of(path);
+    pub(in crate::ops) fn describe(&self, name: &str) -> Project {
+        let path = path_of(name);
+        let list = self.projects.list();
+        let names = list.names_of(path);
+        let decided_by = self
+            .projects
+            .finished_by(path)
+            .or_else(|| self.projects.read_only_by(path));
         let mut project = Project {
             name: name.to_owned(),
+            shown_name: self.projects.shown_name(name).unwrap_or_default().to_owned(),
+            stored_as: Some(list.resolve(name))
+                .filter(|stored| *stored != name)
+                .unwrap_or_default()
+                .to_owned(),
+            finished: self.projects.is_finished(path),
+            decided_by: decided_by.unwrap_or_default().to_owned(),
             access: Access::Open.word(),
-            listed: self.list.admits(self.list.resolve(name)) || self.list.admits(&format!("{path}/*")),
-            description: self.list.description(name).to_owned(),
+            listed: list.admits(name) || list.admits(&format!("{path}/*")),
+            description: list.description(name).to_owned(),
             other_names: names
                 .iter()
                 .filter(|other| **other != name_key(path))
@@ -192,31 +247,18 @@ impl Directory {
                 .collect(),
             ..Project::default()
         };
-        if let Some(entry) = self.projects.narrowest(&self.list, path) {
+        if let Some(entry) = self.projects.narrowest(path) {
             project.access = entry.access.word();
             project.suspended = entry.is_suspended;
             project.members = entry.members.iter().map(|member| self.member(member)).collect();
             project.members.sort_by(|a, b| a.name.cmp(&b.name));
-            if !names.contains(&name_key(&entry.name)) {
+            if names.contains(&name_key(&entry.name)) {
+                project.inherits_from = entry.pattern.clone().unwrap_or_default();
+            } else {
                 project.members_of.clone_from(&entry.name);
             }
         }
         project
-    }
-
-    /// The entries of the list in its order, and then the other projects with members, a description or another name.
-    fn names(&self) -> Vec<&str> {
-        let mut names = Vec::from_iter(self.list.shared.iter().flatten().map(String::as_str));
-        names.extend(self.projects.entries().map(|(_, entry)| entry.name.as_str()));
-        for pair in self.list.descriptions.iter().chain(&self.list.aliases) {
-            names.extend(pair.split_once('=').map(|(name, _)| name.trim()));
-        }
-        let mut seen = BTreeSet::new();
-        names.retain(|name| {
-            let path = name.strip_suffix("/*").unwrap_or(name);
-            seen.insert(name_key(self.list.resolve(path)))
-        });
-        names
     }
 }
 
@@ -224,7 +266,7 @@ impl Directory {
 fn right_in(view: &Permissions, project: &Project) -> Option<&'static str> {
     let has_provider_group = project.members.iter().any(|member| member.kind == "provider_group");
     if view.allows_project(Right::Write, &project.name) {
-        Some("write")
+        Some(if project.finished { "read" } else { "write" })
     } else if has_provider_group && !project.suspended {
         Some("provider")
     } else {
@@ -242,7 +284,7 @@ impl Operation for ListProjects {
         let directory = Directory::read(cx, target(cx, "").await?.as_str()).await?;
         let names = match &self.name {
             Some(name) => vec![name.0.trim()],
-            None => directory.names(),
+            None => directory.projects.names(),
         };
         let mut projects = Vec::from_iter(names.into_iter().map(|name| directory.describe(name)));
         if let Some(given) = &self.person {
@@ -255,7 +297,7 @@ impl Operation for ListProjects {
         }
         Ok(Reply::from(ProjectList {
             projects,
-            has_list: directory.list.shared.is_some(),
+            has_list: directory.projects.list().exists(),
         }))
     }
 }

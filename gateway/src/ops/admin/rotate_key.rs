@@ -30,9 +30,9 @@ async fn is_member(cx: &Context<'_>, key: &wire::KeyInfo) -> Result<bool, Fault>
     let Some(owner) = key.owner.as_ref().filter(|_| cx.caller.permissions.is_some()) else {
         return Ok(false);
     };
-    let (projects, _) = super::projects::fetch(cx, &key.tenant_id).await?;
+    let projects = super::projects::fetch(cx, &key.tenant_id).await?;
     let member_as = super::projects::member_as(&owner.id, &owner.groups);
-    Ok(member_as.iter().any(|member| projects.has_member(member)))
+    Ok(member_as.iter().any(|member| projects.entries().has_member(member)))
 }
 
 impl Operation for RotateKey {

@@ -7,7 +7,10 @@ use waggle_domain::base::id::TenantId;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::people::PersonKind;
-use waggle_domain::governance::repositories::{Repositories, check_alias, check_description, check_entry};
+use waggle_domain::governance::projects::{PROJECTS_MAX, Projects};
+use waggle_domain::governance::repositories::{check_alias, check_description, check_entry};
+use wire::project_edits::edit::Kind;
+use wire::project_edits::{Edit, Lines};
 use wire::team_change::Change;
 
 use super::erase::target;
@@ -19,7 +22,7 @@ pub(super) const TIMEOUT: Duration = Duration::from_secs(45);
 
 const ACTIVE_DAYS: i64 = 90;
 
-type Entries = List<Text<1024>, 64>;
+type Entries = List<Text<1024>, PROJECTS_MAX>;
 
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct GetTeam {}
@@ -62,17 +65,21 @@ output! {
         administrators: Vec<String>,
         /// Whether the server redacts what is stored.
         has_redaction: bool,
+        /// After a change: what was kept although the request left it out.
+        warnings?: Vec<String>,
     }
 }
 
 async fn describe(cx: &Context<'_>, tenant: &TenantId) -> Result<Team, Fault> {
     cx.app.sharing.forget(Some(tenant));
     let sharing = cx.app.sharing.of(cx.app, tenant).await?;
+    let list = sharing.projects.list().to_stored();
     Ok(Team {
         tenant_id: tenant.to_string(),
-        repositories: sharing.repositories.shared.clone(),
-        aliases: sharing.repositories.aliases.clone(),
-        descriptions: sharing.repositories.descriptions.clone(),
+        repositories: list.shared,
+        aliases: list.aliases,
+        descriptions: list.descriptions,
+        warnings: Vec::new(),
         no_longer_shared: Vec::new(),
         administrators: sharing.administrators.clone(),
         has_redaction: sharing.has_redaction,
@@ -161,40 +168,48 @@ impl Operation for SetRepositories {
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let tenant = target(cx, "").await?;
-        let before = describe(cx, &tenant).await?;
-        let mut old = Repositories::new(before.repositories.clone(), before.aliases.clone());
-        old.descriptions.clone_from(&before.descriptions);
-        let mut new = old.clone();
+        let mut kinds = Vec::new();
         if let Some(given) = self.repositories {
-            new.shared = Some(checked("repositories", given, check_entry)?);
+            kinds.push(Kind::SetList(Lines {
+                lines: checked("repositories", given, check_entry)?,
+            }));
         }
         if let Some(given) = self.aliases {
-            new.aliases = flattened(checked("aliases", given, check_alias)?)?;
+            kinds.push(Kind::SetAliases(Lines {
+                lines: flattened(checked("aliases", given, check_alias)?)?,
+            }));
         }
         if let Some(given) = self.descriptions {
-            new.descriptions = checked("descriptions", given, check_description)?;
+            let lines = checked("descriptions", given, check_description)?;
+            if !lines.is_empty() {
+                // An earlier node would refuse the key.
+                cx.require_format(FormatVersion::SEVENTH).await?;
+            }
+            kinds.push(Kind::SetDescriptions(Lines { lines }));
         }
-        if !new.descriptions.is_empty() {
-            // An earlier node would refuse the key.
-            cx.require_format(FormatVersion::SEVENTH).await?;
-        }
-        let no_longer_shared = no_longer_shared(cx, &tenant, &old, &new).await;
-        let team = if self.dry_run {
-            before
-        } else {
-            change(cx, &tenant, Change::Repositories(new.to_policy_file())).await?
+        let edits = wire::ProjectEdits {
+            edits: kinds.into_iter().map(|kind| Edit { kind: Some(kind) }).collect(),
+            ..Default::default()
         };
-        Ok(Team {
-            no_longer_shared,
-            ..team
-        }
-        .into())
+        let (reply, edited) = super::edit_projects::send(cx, &tenant, edits, self.dry_run).await?;
+        let unpack = |packed| wire::EditedProjects::unpack(packed).ok_or_else(Fault::internal);
+        Ok(Reply::from(Team {
+            no_longer_shared: no_longer_shared(cx, &tenant, &unpack(&edited.before)?, &unpack(&edited.after)?).await,
+            warnings: reply.warnings,
+            ..describe(cx, &tenant).await?
+        }))
     }
 }
 
 /// Only those that the caller may read. An operator gets the names that `waggle project list` could show them.
-async fn no_longer_shared(cx: &Context<'_>, tenant: &TenantId, old: &Repositories, new: &Repositories) -> Vec<String> {
-    if old.shared == new.shared {
+pub(super) async fn no_longer_shared(
+    cx: &Context<'_>,
+    tenant: &TenantId,
+    before: &Projects,
+    after: &Projects,
+) -> Vec<String> {
+    let [old, new] = [before, after].map(Projects::list);
+    if old.exists() == new.exists() && old.entries().all(|entry| new.admits(entry)) {
         return Vec::new();
     }
     let caller = if *tenant == cx.caller.tenant {
@@ -204,10 +219,14 @@ async fn no_longer_shared(cx: &Context<'_>, tenant: &TenantId, old: &Repositorie
     };
     let mut names = Vec::new();
     // The list must stay changeable while the tenant's data cannot be read.
-    for project in directory::fetch_as(cx, &caller, false).await.unwrap_or_default() {
+    for project in directory::fetch_as(cx, &caller, wire::ListScopesRequest::default())
+        .await
+        .unwrap_or_default()
+        .projects
+    {
         let is_active = project.last_used_at >= cx.now.0 - ACTIVE_DAYS * Millis::DAY;
-        if is_active && old.admits(&project.name) && !new.admits(new.resolve(&project.name)) {
-            names.push(project.name);
+        if is_active && old.admits(&project.name) && !new.admits(&project.name) {
+            names.push(after.shown(&project.name).to_owned());
         }
     }
     names

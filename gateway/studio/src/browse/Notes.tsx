@@ -7,7 +7,7 @@ import { TypeChips } from "../explore/filters.tsx";
 import { CreateMemory } from "../inspector/CreateMemory.tsx";
 import { AuthorFilter } from "../people/AuthorFilter.tsx";
 import { AddLine } from "../project/AddLine.tsx";
-import { heldBy, useMayWrite } from "../project/names.ts";
+import { heldBy, useMayAdd, useMayWrite } from "../project/names.ts";
 import { useLoad } from "../ui/async.ts";
 import { Checkbox } from "../ui/fields.tsx";
 import { count } from "../ui/format.ts";
@@ -35,7 +35,7 @@ const NEWEST: Query = { types: [], closed: false, newestFirst: true };
 /** `opened` is the note in the inspector. */
 export function Notes({ opened, preview }: { opened?: string; preview?: Preview }) {
     const { project, authorFilter } = useWorkspace();
-    const mayWrite = useMayWrite()(project);
+    const mayWrite = useMayAdd()(project);
     const [query, setQuery] = useState(NEWEST);
     const [creating, setCreating] = useState(false);
     const close = () => setCreating(false);

@@ -1,6 +1,6 @@
 import { useCallback, useState } from "preact/hooks";
 import { Part, ShowAll, type Preview } from "../browse/Part.tsx";
-import { partsOf, useMayWrite } from "../project/names.ts";
+import { partsOf, useMayAdd, useMayWrite } from "../project/names.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
 import { useLoad } from "../ui/async.ts";
 import { FormDialog } from "../ui/Dialog.tsx";
@@ -21,7 +21,7 @@ const PAGE_SIZE = 50;
 export function Documents({ preview }: { preview?: Preview }) {
     const { project, revision } = useWorkspace();
     const mayWrite = useMayWrite();
-    const mayAdd = !!project && mayWrite(project);
+    const mayAdd = useMayAdd()(project) && !!project;
     const [filter, setFilter] = useState("");
     const [deleting, setDeleting] = useState<Page>();
     const uploads = useUploads();

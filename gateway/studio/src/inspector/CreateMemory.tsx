@@ -4,7 +4,7 @@ import type { MemoryType } from "../api/types.ts";
 import { MEMORY_TYPES } from "../graph/model.ts";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { SelectField, TextField } from "../ui/fields.tsx";
-import { projectName, shorten, splitTags } from "../ui/format.ts";
+import { PERSONAL, projectName, shorten, splitTags } from "../ui/format.ts";
 import { navigate, toMemory } from "../ui/route.ts";
 import { useWorkspace } from "../workspace.ts";
 
@@ -15,7 +15,7 @@ export function CreateMemory({ onClose }: { onClose: () => void }) {
     const [type, setType] = useState<MemoryType>("fact");
     const [project, setProject] = useState(workspace.project);
     const [tags, setTags] = useState("");
-    const isPersonal = projectName(workspace.project) !== workspace.project;
+    const isPersonal = PERSONAL.test(workspace.project);
 
     const create = async () => {
         const stored = await tool("store_node", {

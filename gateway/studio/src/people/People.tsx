@@ -4,7 +4,6 @@ import { Totals } from "../overview/Overview.tsx";
 import { loadUsage } from "../overview/usage.ts";
 import { Audience } from "../team/Audience.tsx";
 import { InviteAgain, InvitePeople } from "../team/Invitations.tsx";
-import { EditRepositories } from "../team/Repositories.tsx";
 import { Sites } from "../team/Sites.tsx";
 import { useLoad } from "../ui/async.ts";
 import { Icon } from "../ui/Icon.tsx";
@@ -41,7 +40,7 @@ export function People({
     const usage = useLoad(loadRecentUsage);
     const [search, setSearch] = useState("");
     const [chosenGroup, setGroup] = useState("");
-    const [change, setChange] = useState<Change | { kind: "add" | "new" | "repositories" }>();
+    const [change, setChange] = useState<Change | { kind: "add" | "new" }>();
     const groups = [...new Set(loaded.data?.people.flatMap((person) => person.groups))].sort();
     // A group ends when its last member leaves it.
     const group = groups.includes(chosenGroup) ? chosenGroup : "";
@@ -74,14 +73,7 @@ export function People({
                         ))}
                     </select>
                     {team && (
-                        <>
-                            <button type="button" onClick={() => setChange({ kind: "repositories" })}>
-                                List of projects
-                            </button>
-                            <button type="button" class="primary" onClick={() => setChange({ kind: "new" })}>
-                                Invite
-                            </button>
-                        </>
+                        <button type="button" class="primary" onClick={() => setChange({ kind: "new" })}>Invite</button>
                     )}
                     {canManage && (
                         <button
@@ -129,7 +121,6 @@ export function People({
                 <WithdrawInvitation person={change.person} keys={keys.data ?? []} onClose={close} />
             )}
             {change?.kind === "role" && <ChangeRole person={change.person} onClose={close} />}
-            {change?.kind === "repositories" && team && <EditRepositories team={team} onClose={close} />}
             {change?.kind === "add" && <PersonForm knownGroups={groups} onClose={close} />}
             {change?.kind === "edit" && <PersonForm person={change.person} knownGroups={groups} onClose={close} />}
             {change?.kind === "remove" && <RemovePerson person={change.person} onClose={close} />}

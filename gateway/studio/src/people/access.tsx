@@ -56,10 +56,10 @@ export function RemovePerson({ person, onClose }: Props) {
     };
     const remove = async () => {
         if (erases && author && !preview.data) throw new Error("Wait until it is counted what would be erased.");
-        const removed = await request<Person>("DELETE", personPath(person.id));
+        const removed = await request<Person & { warnings?: string[] }>("DELETE", personPath(person.id));
         const erased = erases ? await eraseWork(removed) : undefined;
         if (erased?.review.length || erased?.removed.length) setReport(erased);
-        else finish();
+        else finish(removed.warnings?.map((warning) => ` ${warning}.`).join(""));
     };
     if (report) {
         const rest = report.review.length

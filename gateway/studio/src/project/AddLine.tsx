@@ -6,7 +6,7 @@ import { EVERYWHERE, reopen } from "../context/load.ts";
 import { ageInWords } from "../ui/Age.tsx";
 import { Dialog, FormDialog } from "../ui/Dialog.tsx";
 import { Checkbox, SelectField, TextField } from "../ui/fields.tsx";
-import { projectName, shorten } from "../ui/format.ts";
+import { PERSONAL, shorten } from "../ui/format.ts";
 import { WithCode } from "../ui/highlight.tsx";
 import { ErrorNotice } from "../ui/states.tsx";
 import { useWrite } from "../ui/write.ts";
@@ -43,7 +43,7 @@ export function AddLine({ project, draft = "", isNote, onClose }: Props) {
         if (stored.nearest) setNearest(stored.nearest);
         else onClose();
         const isMoved =
-            projectName(stored.project ?? "") !== (stored.project ?? "") && projectName(project) === project;
+            PERSONAL.test(stored.project ?? "") && !PERSONAL.test(project);
         if (isMoved) changed("This project is not shared, so that went to your personal memory.");
         else changed(isNote ? "Note added." : "Line added.");
     };

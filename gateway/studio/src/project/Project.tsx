@@ -10,7 +10,8 @@ import { href, pageOf, toPage, type Route } from "../ui/route.ts";
 import { Empty } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { AboutMe } from "./AboutMe.tsx";
-import { entryOf, isEndUser, isPersonal, isRepository, isShared, keyOf, partsOf, readersOf } from "./names.ts";
+import { Members } from "./Members.tsx";
+import { entryOf, isEndUser, isPersonal, isRepository, isSame, isShared, partsOf, readersOf } from "./names.ts";
 import { Lock } from "./ProjectLinks.tsx";
 import { Rules } from "./Rules.tsx";
 
@@ -41,7 +42,7 @@ export function Project({ route, managed }: { route: Route; managed: ManagedProj
     const tab = tabOf(pageOf(route), project);
     const readable = entryOf(projects, project);
     const entry = readable ?? entryOf(managed, project);
-    const isOwnEntry = !!entry && keyOf(entry.name) === keyOf(project);
+    const isOwnEntry = !!entry && isSame(entry.name, project);
     const { name, place } = partsOf(isOwnEntry ? entry.name : project);
     const isLockedOut = !readable && isOwnEntry && entry.access === "restricted";
     const hasReaders = !!entry || (!!project && !isShared(project));
@@ -56,14 +57,12 @@ export function Project({ route, managed }: { route: Route; managed: ManagedProj
                                 {name || "All projects"} {entry?.access === "restricted" && <Lock />}
                             </h1>
                             {isOwnEntry && entry.description && <p>{entry.description}</p>}
-                            {hasReaders && <p class="muted">{readersOf(project, entry?.access)}</p>}
+                            {hasReaders && <p class="muted">{readersOf(project, entry?.access, entry?.finished)}</p>}
                         </div>
                         <div class="row">
                             <SearchBox query="" page="search" />
-                            {team && isShared(project) && (
-                                <button type="button" onClick={() => setEditing(true)}>
-                                    Settings
-                                </button>
+                            {(team ? isShared(project) : readable && readable.access !== "open") && (
+                                <button type="button" onClick={() => setEditing(true)}>{team ? "Settings" : "Members"}</button>
                             )}
                         </div>
                     </div>
@@ -88,7 +87,8 @@ export function Project({ route, managed }: { route: Route; managed: ManagedProj
                 </div>
             </div>
             {tab === "contents" && route.memory && <Selection key={route.memory} id={route.memory} />}
-            {isEditing && <ProjectSettings project={project} onClose={() => setEditing(false)} />}
+            {isEditing && !team && <Members project={project} onClose={() => setEditing(false)} />}
+            {isEditing && team && <ProjectSettings project={project} onClose={() => setEditing(false)} />}
         </main>
     );
 }

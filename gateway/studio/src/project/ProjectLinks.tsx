@@ -2,6 +2,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { EVERYWHERE } from "../context/load.ts";
 import { ProjectSettings } from "../team/ProjectSettings.tsx";
+import { projectName } from "../ui/format.ts";
 import { Icon, IconButton } from "../ui/Icon.tsx";
 import { href, toPage } from "../ui/route.ts";
 import { useShortcut } from "../ui/shortcut.ts";
@@ -44,13 +45,13 @@ export function ProjectLinks({ listed, all, personal, opened }: Props) {
         const hasNamesake = shown.some(
             (other) => other.name !== name && partsOf(other.name).name === partsOf(name).name,
         );
-        return hasNamesake ? name.split("/").slice(-2).join("/") : partsOf(name).name;
+        return hasNamesake ? projectName(name).split("/").slice(-2).join("/") : partsOf(name).name;
     };
     const link = (name: string, title: string, access?: string) => (
         <a
             key={name}
             href={href(toPage("project", name))}
-            title={access && name}
+            title={access && projectName(name)}
             aria-current={opened !== undefined && keyOf(opened) === keyOf(name) ? "page" : undefined}
         >
             <span>{title}</span>

@@ -3,7 +3,8 @@ import { EVERYWHERE } from "../context/load.ts";
 import { Dialog } from "../ui/Dialog.tsx";
 import { projectName } from "../ui/format.ts";
 import { navigate, toPage } from "../ui/route.ts";
-import { distinct, isEndUser, isPersonal, isRepository, isShared, partsOf } from "./names.ts";
+import { useWorkspace } from "../workspace.ts";
+import { distinct, isEndUser, isPersonal, isRepository, isShared, keyOf, partsOf } from "./names.ts";
 
 const SHOWN_PER_GROUP = 30;
 const PURPOSES: Record<string, string> = {
@@ -52,13 +53,16 @@ export function Choices({ chosen, projects, opens, onClose }: Props & { opens?: 
     const typed = text.trim();
     const has = (name: string) => name.toLowerCase().includes(typed.toLowerCase());
     const titleOf = (project: string) => partsOf(project).name || "All projects";
+    const finished = new Set(useWorkspace().projects.flatMap((one) => (one.finished ? keyOf(one.name) : [])));
+    const isFinished = (project: string) => finished.has(keyOf(project));
     const matching = distinct(["", ...projects, chosen])
-        .filter((project) => has(titleOf(project)) || has(projectName(project)))
+        .filter((project) => has(titleOf(project)) || has(projectName(project)) || (isShared(project) && has(project)))
         .toSorted((a, b) => Number(has(titleOf(b))) - Number(has(titleOf(a))));
     const groups = Object.entries({
         Everything: matching.filter((project) => !project || project === EVERYWHERE),
-        Projects: matching.filter((project) => isShared(project) && !isRepository(project)),
-        Repositories: matching.filter(isRepository),
+        Projects: matching.filter((project) => isShared(project) && !isRepository(project) && !isFinished(project)),
+        Repositories: matching.filter((project) => isRepository(project) && !isFinished(project)),
+        Finished: typed ? matching.filter(isFinished) : [],
         "Only you": matching.filter(isPersonal),
         "End users": matching.filter((project) => isEndUser(project) && !isPersonal(project)),
         // The list has the projects that were used last.

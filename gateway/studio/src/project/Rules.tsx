@@ -4,25 +4,24 @@ import { Sections } from "../context/Lines.tsx";
 import { EVERYWHERE, loadPage, toMarkdownUrl } from "../context/load.ts";
 import { PromptPreview } from "../context/PromptPreview.tsx";
 import { ConnectCommands } from "../home/Connect.tsx";
-import { RenameRepository } from "../team/Repositories.tsx";
 import { useLoad } from "../ui/async.ts";
 import { Icon } from "../ui/Icon.tsx";
 import { Menu } from "../ui/Menu.tsx";
 import { Await, Empty } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { AddLine } from "./AddLine.tsx";
-import { isRepository, useMayWrite } from "./names.ts";
+import { isRepository, useMayAdd } from "./names.ts";
 import { isAnythingWaiting, Waiting } from "./Waiting.tsx";
 
 export function Rules({ project }: { project: string }) {
-    const { revision, team } = useWorkspace();
-    const canWrite = useMayWrite()(project);
+    const { revision } = useWorkspace();
+    const canWrite = useMayAdd()(project);
     const key = project || EVERYWHERE;
     const page = useLoad(
         useCallback(() => loadPage(key), [key]),
         revision,
     );
-    const [dialog, setDialog] = useState<"add" | "rename">();
+    const [dialog, setDialog] = useState<"add">();
     const close = () => setDialog(undefined);
     const { data } = page;
     const download = (href: string) =>
@@ -55,11 +54,6 @@ export function Rules({ project }: { project: string }) {
                                 title: "Export as Markdown",
                                 onSelect: () => download(toMarkdownUrl(project, data)),
                             },
-                            team &&
-                                isRepository(project) && {
-                                    title: "Record a rename",
-                                    onSelect: () => setDialog("rename"),
-                                },
                         ]}
                     />
                 </div>
@@ -83,7 +77,6 @@ export function Rules({ project }: { project: string }) {
             </div>
             <PromptPreview />
             {dialog === "add" && <AddLine project={project} onClose={close} />}
-            {dialog === "rename" && <RenameRepository project={project} onClose={close} />}
         </>
     );
 }

@@ -3,13 +3,13 @@ import { PAGE_BUDGET, request, tool } from "../api/client.ts";
 import type { Schemas } from "../api/types.ts";
 import { EVERYWHERE } from "../context/load.ts";
 import { fetchPages } from "../ui/async.ts";
-import { projectName } from "../ui/format.ts";
+import { keyOf, PERSONAL, projectName } from "../ui/format.ts";
 import { useWorkspace } from "../workspace.ts";
 
 /** An application keeps each of its end users in `PROJECT/users/ID`. */
 export const isEndUser = (project: string) => /.\/users\/[^/]+$/.test(project);
 
-export const isPersonal = (project: string) => projectName(project) !== project;
+export const isPersonal = (project: string) => PERSONAL.test(project);
 
 export const isShared = (project: string) =>
     !!project && project !== EVERYWHERE && !isPersonal(project) && !isEndUser(project);
@@ -24,17 +24,24 @@ export function partsOf(project: string): { name: string; place: string } {
     return { name: full.slice(at + 1) || full, place: full.slice(0, Math.max(at, 0)) };
 }
 
-/** Names that differ only in their case are one project. */
-export const keyOf = (project: string) => project.normalize("NFKC").trim().toLowerCase();
+export { keyOf };
+
+/** Whether two names stand for one project. */
+export const isSame = (one: string, other: string) => keyOf(projectName(one)) === keyOf(projectName(other));
 
 export function distinct(projects: string[]): string[] {
     const byKey = new Map<string, string>();
-    for (const project of projects) if (!byKey.has(keyOf(project))) byKey.set(keyOf(project), project);
+    for (const project of projects) {
+        const key = keyOf(isPersonal(project) ? project : projectName(project));
+        if (!byKey.has(key)) byKey.set(key, project);
+    }
     return [...byKey.values()];
 }
 
 /** The entry with this name, or else the nearest one above it. */
 export function entryOf<T extends { name: string }>(entries: T[], project: string): T | undefined {
+    const own = entries.find(({ name }) => isShared(project) && isSame(name, project));
+    if (own) return own;
     const pathOf = ({ name }: T) => keyOf(name).replace(/\/\*$/, "");
     const above = entries.filter((entry) => `${keyOf(project)}/`.startsWith(`${pathOf(entry)}/`));
     return above.toSorted((a, b) => pathOf(b).length - pathOf(a).length)[0];
@@ -44,7 +51,10 @@ export function entryOf<T extends { name: string }>(entries: T[], project: strin
 export const heldBy = <T extends { project?: string }>(project: string, read: T[]) =>
     project === EVERYWHERE ? read.filter((record) => !record.project) : read;
 
-export const loadOwnProjects = async () => (await request<Schemas["OwnProjects"]>("GET", "api/me/projects")).projects;
+export async function loadOwnProjects(withMembers = false) {
+    const query = { include_finished: true, omit_members: !withMembers };
+    return (await request<Schemas["OwnProjects"]>("GET", "api/me/projects", { query })).projects;
+}
 
 /** Whether to offer changes in a project. The server decides on each. */
 export function useMayWrite(): (project?: string) => boolean {
@@ -52,7 +62,15 @@ export function useMayWrite(): (project?: string) => boolean {
     return (project = "") => canWrite && (entryOf(projects, project)?.may_write ?? true);
 }
 
-export function readersOf(project: string, access?: string): string {
+/** Whether to offer new text in a project. From a finished one, notes can still be deleted and moved out. */
+export function useMayAdd(): (project?: string) => boolean {
+    const { projects } = useWorkspace();
+    const mayWrite = useMayWrite();
+    return (project = "") => mayWrite(project) && !entryOf(projects, project)?.finished;
+}
+
+export function readersOf(project: string, access?: string, isFinished = false): string {
+    if (isFinished) return `This project is finished and takes no new text. ${access === "restricted" ? "Its members" : "Everybody"} can still read it.`;
     if (isPersonal(project)) return "Only you and your assistants can read this.";
     if (isEndUser(project)) return "An application keeps this about one of its end users. No coding agent reads it.";
     if (project === EVERYWHERE) return "Everybody’s agents read this, in every project.";

@@ -1,22 +1,24 @@
-// Creates a project, or changes its description and who has access.
+// Creates a project, or changes its name, its description and who has access.
 import { useCallback, useState } from "preact/hooks";
 import { request } from "../api/client.ts";
 import type { ManagedProject, Person } from "../api/types.ts";
 import { loadPeople } from "../people/load.ts";
-import { keyOf } from "../project/names.ts";
+import { isSame } from "../project/names.ts";
 import { useLoad } from "../ui/async.ts";
 import { Dialog, FormDialog } from "../ui/Dialog.tsx";
 import { TextField } from "../ui/fields.tsx";
+import { projectName } from "../ui/format.ts";
 import { navigate, toPage } from "../ui/route.ts";
 import { Await } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { AccessFields, type Option } from "./AccessFields.tsx";
-import { repositoryName } from "./api.ts";
-import { consequencesOf, describe, groupId, loadManaged, share, type Access, type Sharing } from "./projects.ts";
+import { loadTeam, repositoryName } from "./api.ts";
+import { EndProject, type Step } from "./EndProject.tsx";
+import { consequencesOf, editProjects, groupId, loadManaged, toChange, type Access, type ProjectChange, type Sharing } from "./projects.ts";
 
 async function load(name?: string) {
     const [project] = name ? await loadManaged(name) : [];
-    return { project, people: (await loadPeople()).people };
+    return { project, people: (await loadPeople()).people, list: (await loadTeam())?.repositories };
 }
 
 /** Groups, people and services, and the members that are none of those any more. */
@@ -33,7 +35,7 @@ function candidatesOf(people: Person[], project?: ManagedProject): Option[] {
 /** Without `project`, it creates one. */
 export function ProjectSettings({ project, onClose }: { project?: string; onClose: () => void }) {
     const loaded = useLoad(useCallback(() => load(project), [project]));
-    const title = project ? `Settings of ${project}` : "New project";
+    const title = project ? `Settings of ${projectName(project)}` : "New project";
     if (loaded.data) return <Form title={title} {...loaded.data} onClose={onClose} />;
     return (
         <Dialog title={title} onClose={onClose}>
@@ -46,10 +48,12 @@ interface Props {
     title: string;
     project?: ManagedProject;
     people: Person[];
+    /** Without one, every project is shared. */
+    list?: string[] | null;
     onClose: () => void;
 }
 
-function Form({ title, project, people, onClose }: Props) {
+function Form({ title, project, people, list, onClose }: Props) {
     const { own, projects, changed } = useWorkspace();
     const wasOpen = !project || project.access === "open";
     const members = project?.members.map(({ id }) => id) ?? [];
@@ -57,46 +61,55 @@ function Form({ title, project, people, onClose }: Props) {
         access: (project?.access ?? "open") as Access,
         members: wasOpen && own ? [own.id] : members,
     };
-    const [typed, setName] = useState(project?.name ?? "");
+    const shown = project?.shown_name ?? project?.name ?? "";
+    const [typed, setName] = useState(shown);
+    const [step, setStep] = useState<Step>();
     const [description, setDescription] = useState(project?.description ?? "");
     const [sharing, setSharing] = useState(before);
     const [warned, setWarned] = useState<string[]>([]);
+    const newName = typed === shown ? shown : repositoryName(typed);
+    const name = project?.name ?? newName;
+    const changesOf = async () => {
+        const changes: ProjectChange[] = [];
+        if (list && !project?.listed && !project?.finished) changes.push({ action: "add", name });
+        const isUnchanged = sharing.access === before.access && (wasOpen || sharing.members.join() === members.join());
+        // A new project below another would otherwise gain whoever is added to that one.
+        if (!isUnchanged) changes.push(toChange(name, sharing, project && members));
+        if (project?.suspended && !project.members_of && sharing.access !== "open") changes.push({ action: "confirm", name });
+        if (description !== (project?.description ?? "")) changes.push({ action: "describe", name, description });
+        if (project && newName !== shown) changes.push({ action: "rename", name, new_name: newName });
+        return changes;
+    };
     const save = async () => {
-        const name = project?.name ?? repositoryName(typed);
         if (!project) {
-            const taken = [...projects, ...(await loadManaged())].some((other) => keyOf(other.name) === keyOf(name));
+            const taken = [...projects, ...(await loadManaged())].some((other) => isSame(other.name, name));
             if (taken) throw new Error(`“${name}” exists already. Open it, and choose Settings.`);
         }
-        if (sharing.access !== "open" && !sharing.members.length) throw new Error("Choose at least one member.");
-        const isShared = sharing.access === before.access && (wasOpen || sharing.members.join() === members.join());
-        if (!isShared) {
-            // A project that has only had the members of the one above it gets all of its own.
-            const known = project?.members_of ? [] : members;
-            const consequences = consequencesOf(await share(name, sharing, known, true));
-            if (consequences.length && consequences.join() !== warned.join()) {
-                setWarned(consequences);
-                return;
-            }
-            // Before it is listed, so that a new project is never open.
-            await share(name, sharing, known);
+        const lacksMembers = sharing.access !== "open" && !sharing.members.length;
+        if (lacksMembers && (wasOpen || members.length)) throw new Error("Choose at least one member.");
+        const changes = await changesOf();
+        const consequences = consequencesOf(await editProjects(changes, true));
+        if (consequences.length && consequences.join() !== warned.join()) {
+            setWarned(consequences);
+            return;
         }
-        if (project?.suspended && sharing.access !== "open")
-            await request("POST", "api/admin/projects/confirm", { body: { name } });
-        if (!project?.listed || description !== (project.description ?? "")) await describe(name, description.trim());
+        await editProjects(changes);
         onClose();
         if (!project) navigate(toPage("project", name));
-        changed(project ? `Saved ${name}.` : `Created ${name}.`);
+        changed(project ? `Saved ${newName}.` : `Created ${name}.`);
     };
     const change = (next: Sharing) => {
         setSharing(next);
         setWarned([]);
     };
+    if (step) return <EndProject name={name} step={step} onClose={onClose} />;
+    const steps: Step[] = [project?.finished ? "Resume" : "Finish"];
+    // Off the list, the notes of members would become personal.
+    if (wasOpen && list?.some((entry) => isSame(entry, name))) steps.push("Remove");
     const verb = project ? "Save" : "Create";
     return (
         <FormDialog title={title} submit={warned.length ? `${verb} anyway` : verb} onSubmit={save} onClose={onClose}>
-            {!project && (
-                <TextField label="Name" placeholder="sales" value={typed} onChange={setName} required autofocus />
-            )}
+            <TextField label="Name" placeholder="sales" hint={project && "After a rename, earlier names keep working."} value={typed} onChange={setName} required autofocus={!project} />
             <TextField
                 label="Description"
                 hint="Tells assistants what belongs here."
@@ -104,12 +117,18 @@ function Form({ title, project, people, onClose }: Props) {
                 onChange={setDescription}
             />
             {project?.members_of && (
-                <p class="notice">It has the members of “{project.members_of}”, whose limits also hold here.</p>
-            )}
+                <p class="notice">It has the members of “{project.members_of}”, and gets whoever is added there.</p> )}
+            {project?.inherits_from && <p class="notice">Whoever is added to “{project.inherits_from}” is added here too.</p>}
+            {project?.decided_by && <p class="notice">The site {project.decided_by} decides about this project. Your changes hold only at this site.</p>}
             {project?.suspended && (
                 <p class="notice">These members come from a backup, and have no access until you save.</p>
             )}
             <AccessFields value={sharing} candidates={candidatesOf(people, project)} onChange={change} />
+            {project && (
+                <div class="row">
+                    {steps.map((one) => <button key={one} type="button" onClick={() => setStep(one)}>{one} project</button>)}
+                </div>
+            )}
             {warned.length > 0 && (
                 <p class="notice" role="alert">
                     {warned.join(" ")}

@@ -13,7 +13,7 @@ import { entriesOf, invite, setAdministrator, useSaveRepositories, type Invited 
 import { Links } from "./Invitations.tsx";
 import { check, inviteAll, INVITEES_HINT, inviteesOf } from "./invitees.ts";
 import { changeMembers, groupId, type Sharing } from "./projects.ts";
-import { RepositoriesField } from "./Repositories.tsx";
+import { RepositoriesField } from "./RepositoriesField.tsx";
 
 /** The name that `waggle standalone` gives them. */
 export const FIRST_ADMINISTRATOR = "Administrator";

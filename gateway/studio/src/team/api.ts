@@ -30,19 +30,10 @@ export const repositoryName = (text: string) =>
 interface RepositoryChange {
     repositories?: string[];
     descriptions?: string[];
-    aliases?: string[];
     dry_run?: boolean;
 }
 
-const describedBy = (description: string) => description.split("=")[0]?.trim().toLowerCase();
-
-/** The list as lines of `NAME` or `NAME: what belongs there`. */
-export function entriesToText({ repositories, descriptions = [] }: Team): string {
-    const lines = new Map((repositories ?? ["*"]).map((name) => [describedBy(name), name]));
-    for (const description of descriptions) lines.set(describedBy(description), description.replace("=", ": "));
-    return [...lines.values()].join("\n");
-}
-
+/** Reads lines of `NAME` or `NAME: what belongs there`. */
 export function entriesOf(text: string): RepositoryChange {
     const repositories: string[] = [];
     const descriptions: string[] = [];

@@ -2,8 +2,7 @@
 import { hasStatus, request } from "../api/client.ts";
 import type { ManagedProject, Person, Schemas } from "../api/types.ts";
 import { keyOf } from "../project/names.ts";
-import { count, countMemories } from "../ui/format.ts";
-import { entriesOf, entriesToText, loadTeam, setRepositories } from "./api.ts";
+import { capitalize, count, countMemories } from "../ui/format.ts";
 
 export const ACCESS = { open: "Everybody", read_only: "Everybody reads, members write", restricted: "Only members" };
 export type Access = keyof typeof ACCESS;
@@ -32,43 +31,42 @@ export const isMember = ({ members }: ManagedProject, { id, groups }: Person) =>
 
 export const changeMembers = (body: object) => request<Changed>("POST", "api/admin/projects/members", { body });
 
-/** Sends only the difference from `before`, so that another administrator's change survives. */
-export function share(name: string, { access, members }: Sharing, before: string[], dry_run = false): Promise<Changed> {
-    const flags = { name, confirm: true, dry_run };
-    if (access === "open") return request("POST", "api/admin/projects/open", { body: flags });
+export type ProjectChange = { action: string; name: string } & Record<string, unknown>;
+
+/** Makes all changes or none. A dry run comes first, and its consequences are what the administrator confirms. */
+export const editProjects = (changes: ProjectChange[], dry_run = false) =>
+    request<Schemas["EditedProjects"]>("POST", "api/admin/projects", { body: { changes, create: true, confirm: true, dry_run } });
+
+/** Has only the difference from `before`, so that another administrator's change survives. A new project has no `before`. */
+export function toChange(name: string, { access, members }: Sharing, before?: string[]): ProjectChange {
+    if (access === "open") return { action: "open", name };
+    const everybody_reads = access === "read_only";
+    if (!before) return { action: "members", name, members, everybody_reads };
     const add = members.filter((id) => !before.includes(id));
     const remove = before.filter((id) => !members.includes(id));
-    return changeMembers({ ...flags, add, remove, everybody_reads: access === "read_only", create: true });
+    return { action: "members", name, add, remove, everybody_reads };
 }
+
+export const share = (name: string, sharing: Sharing, before: string[]) => editProjects([toChange(name, sharing, before)]);
 
 /** What an administrator must know before a change. */
-export function consequencesOf({ opened, writers_losing_access = [], sites = [] }: Changed): string[] {
-    const told = [];
-    if (opened) {
-        told.push(
-            `Everybody can then read its whole history: ${countMemories(opened.memories)} and ${count(opened.turns, "chat message")}.`,
-        );
+export function consequencesOf(edited: Schemas["EditedProjects"]): string[] {
+    const { changes, joined = [], reached = [], missed = [], sites = [], warnings = [] } = edited;
+    const told = joined.map((name) => `“${name}” is in use, so the two projects become one.`);
+    for (const { opened, writers_losing_access = [] } of changes) {
+        if (opened) {
+            told.push(
+                `Everybody can then read its whole history: ${countMemories(opened.memories)} and ${count(opened.turns, "chat message")}.`,
+            );
+        }
+        if (writers_losing_access.length) {
+            told.push(
+                `These people wrote here lately, and no longer can: ${writers_losing_access.map(({ name }) => name).join(", ")}.`,
+            );
+        }
     }
-    if (writers_losing_access.length) {
-        told.push(
-            `These people wrote here lately, and no longer can: ${writers_losing_access.map(({ name }) => name).join(", ")}.`,
-        );
-    }
+    if (reached.length) told.push(`These projects below it change too: ${reached.join(", ")}.`);
+    if (missed.length) told.push(`Not all of this applies to ${missed.join(", ")}.`);
     if (sites.length) told.push(`While it is not restricted, it is sent to ${sites.join(", ")}, where copies stay.`);
-    return told;
-}
-
-/** Lists the project, if the tenant has a list, and stores its description. */
-export async function describe(name: string, description: string): Promise<void> {
-    const team = await loadTeam();
-    if (!team) throw new Error("This gateway leaves administration to its admin listener.");
-    const { repositories = [], descriptions = [] } = entriesOf(entriesToText(team));
-    const others = descriptions.filter((entry) => keyOf(entry.split("=")[0] ?? "") !== keyOf(name));
-    const [known] = await loadManaged(name);
-    const isListed = repositories.some((entry) => keyOf(entry) === keyOf(name));
-    const needsEntry = !isListed && (!known?.listed || !!description || !!team.repositories);
-    await setRepositories({
-        repositories: needsEntry ? [...repositories, name] : undefined,
-        descriptions: description ? [...others, `${name}=${description}`] : others,
-    });
+    return [...told, ...warnings.map((warning) => `${capitalize(warning)}.`)];
 }

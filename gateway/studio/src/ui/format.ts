@@ -35,5 +35,20 @@ export const countPeople = (value: number) => count(value, "person", "people");
 
 export const formatLastUse = (time?: string | null) => (time ? formatTime(time) : "No use recorded");
 
-/** Only its owner sees a personal project, so the ID in its name says nothing. */
-export const projectName = (project: string) => project.replace(/^\.personal\/[^/]+/, "Personal");
+/** Names that differ only in their case are one project. */
+export const keyOf = (project: string) => project.normalize("NFKC").trim().toLowerCase();
+
+/** By the keys of all names of the renamed projects. Records keep the name under which they were stored. */
+let shownNames = new Map<string, string>();
+
+export function setShownNames(projects: { name: string; shown_name?: string; other_names?: string[] }[]): void {
+    shownNames = new Map();
+    for (const { name, shown_name, other_names = [] } of projects) {
+        if (shown_name) for (const one of [name, ...other_names]) shownNames.set(keyOf(one), shown_name);
+    }
+}
+
+export const PERSONAL = /^\.personal\/[^/]+/;
+
+/** What people call a project. Only its owner sees a personal one, so the ID in its name says nothing. */
+export const projectName = (project: string) => shownNames.get(keyOf(project)) ?? project.replace(PERSONAL, "Personal");

@@ -22,7 +22,7 @@ use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::{Memory, State, Vector};
 use waggle_language::passage::PassageFinder;
 
-use crate::graph::similar_names;
+use crate::pipeline::empty::unknown_project;
 use crate::pipeline::{Body, Empty, Recall, Request, Source, current_in_scope, recall};
 use crate::project::{Candidate, ranked, select};
 use sections::Sections;
@@ -152,7 +152,7 @@ pub fn compose_within(source: Source<'_>, request: &Request, quotes: &[(Quote, V
         memories: sections.memories(),
         conflicts: conflicts.into_iter().map(|(link, ..)| link).collect(),
         empty: why_empty(&recall, by_query),
-        unknown_project: unknown_project(source, &request.scope.project),
+        unknown_project: unknown_project(source.rows, &request.scope.project),
         recall,
     };
     let mut precedence = Vec::new();
@@ -261,17 +261,6 @@ fn why_empty(recall: &Recall, by_query: bool) -> Empty {
         reason,
         hint: hint.to_owned(),
     }
-}
-
-fn unknown_project(source: Source<'_>, project: &str) -> Option<String> {
-    if project.trim().is_empty() || source.rows.project(project).is_some() {
-        return None;
-    }
-    let known = source.rows.projects(1_000).into_iter().map(|project| project.name);
-    Some(match similar_names(project, known).as_slice() {
-        [] => format!("no project '{project}' is known"),
-        similar => format!("no project '{project}' is known; similar: {}", similar.join(", ")),
-    })
 }
 
 fn conflict_line((link, a, b): &(Link, Memory, Memory)) -> Line {

@@ -89,6 +89,26 @@ pub(super) fn explain(cx: &Context<'_>, found: &IndexAnswer) -> Empty {
     )
 }
 
+/// What to say about a project of which the caller sees nothing.
+pub(crate) fn unknown_project(rows: TenantRows<'_>, project: &str) -> Option<String> {
+    if project.trim().is_empty() || rows.project(project).is_some() {
+        return None;
+    }
+    if let Some(why) = rows.permissions().and_then(|view| view.why_hidden(project)) {
+        return Some(why);
+    }
+    let settings = rows.project_settings();
+    let project = settings.shown(project);
+    let known = rows
+        .projects(1_000)
+        .into_iter()
+        .map(|known| settings.shown(&known.name).to_owned());
+    Some(match similar_names(project, known).as_slice() {
+        [] => format!("no project '{project}' is known"),
+        similar => format!("no project '{project}' is known; similar: {}", similar.join(", ")),
+    })
+}
+
 /// Whether a given project, agent or session was never used; the hint names similar ones.
 fn unknown_scope(rows: TenantRows<'_>, scope: &Scope) -> Option<String> {
     let hint = |what: &str, given: &str, similar: Vec<String>| {
@@ -98,9 +118,8 @@ fn unknown_scope(rows: TenantRows<'_>, scope: &Scope) -> Option<String> {
             format!("no {what} '{given}' is known; similar: {}", similar.join(", "))
         }
     };
-    if !scope.project.trim().is_empty() && rows.project(&scope.project).is_none() {
-        let known = rows.projects(1_000).into_iter().map(|project| project.name);
-        return Some(hint("project", &scope.project, similar_names(&scope.project, known)));
+    if let Some(hint) = unknown_project(rows, &scope.project) {
+        return Some(hint);
     }
     if !scope.agent_id.trim().is_empty() && rows.agent(&scope.agent_id).is_none() {
         // An agent's row does not say whose projects it has worked in.

@@ -5,7 +5,7 @@
 mod budget;
 mod candidates;
 mod discussion;
-mod empty;
+pub(crate) mod empty;
 mod episodes;
 mod excerpt;
 mod exchange;

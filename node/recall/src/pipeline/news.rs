@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_domain::base::id::{Item, MemoryId, Principal};
 use waggle_domain::base::kind::Role;
-use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::change::{Change, ChangeKind};
 use waggle_domain::graph::memory::{Memory, State};
@@ -85,7 +84,7 @@ fn named_project(cx: &Context<'_>, question: &str) -> Option<String> {
         .split_whitespace()
         .map(|word| word.trim_matches(|c: char| !c.is_alphanumeric()));
     let subject = Vec::from_iter(words.filter(|word| !subject_terms(word).is_empty()));
-    let key = name_key(&subject.join(" "));
+    let key = cx.rows.project_settings().list().key_of(&subject.join(" "));
     if key.is_empty() || !cx.projects.have(&key) {
         return None;
     }

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use waggle_domain::governance::members::Membership;
 use waggle_domain::governance::permissions::Permissions;
+use waggle_domain::governance::projects::Membership;
 use waggle_domain::governance::viewer::Viewer;
 use waggle_domain::state::tables::typed::TenantRows;
 
@@ -93,10 +93,9 @@ impl Rights {
 mod tests {
     use waggle_domain::base::id::TenantId;
     use waggle_domain::base::owner::PersonId;
-    use waggle_domain::governance::members::{Access, Change, Projects};
+    use waggle_domain::governance::members::{Access, Entries, Entry};
     use waggle_domain::governance::permissions::Right;
     use waggle_domain::governance::policy::Policy;
-    use waggle_domain::governance::repositories::Repositories;
     use waggle_domain::state::tables::model::Model;
     use waggle_domain::state::tables::{Key, Row, Tables as _, TenantKey};
 
@@ -105,14 +104,13 @@ mod tests {
     /// The names of the things that an agent reads. Its rules cover all but `finance`, and transcripts nowhere.
     fn revealed(reason: Option<ReadAccess>) -> String {
         let tenant: TenantId = "acme".parse().unwrap();
-        let mut projects = Projects::default();
-        let restricted = Change {
-            access: Some(Access::Restricted),
-            ..Change::default()
+        let restricted = Entry {
+            name: "hr".to_owned(),
+            access: Access::Restricted,
+            ..Entry::default()
         };
-        projects.change(&Repositories::new(None, Vec::new()), "hr", &restricted);
         let mut policy = Policy::default();
-        projects.store(&mut policy);
+        Entries::from_iter([restricted]).store(&mut policy);
         let mut model = Model::default();
         model.put(Key::Tenant(tenant.clone(), TenantKey::Policy), Row::Policy(policy));
 

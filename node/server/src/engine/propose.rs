@@ -8,6 +8,7 @@ use waggle_domain::base::id::Principal;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::{Placement, ShardId};
 use waggle_domain::cluster::placement::upgrade;
+use waggle_domain::governance::projects::PolicyView;
 use waggle_domain::state::command::Command;
 use waggle_domain::state::min_format::upgrade_required;
 use waggle_domain::state::outcome::Outcome;
@@ -42,6 +43,10 @@ impl ReadTables for PlanningTables<'_> {
     fn scan_back(&self, from: &Key, to: &Key, limit: usize) -> Vec<(Key, Row)> {
         self.tables.scan_back(from, to, limit)
     }
+
+    fn policy_view(&self, key: &Key) -> Arc<PolicyView> {
+        self.tables.policy_view(key)
+    }
 }
 
 impl Engine {
@@ -75,7 +80,11 @@ impl Engine {
         let is_deleted = || {
             let tenant = tenant.clone();
             self.few_rows(shard, move |_, tables| {
-                TenantRows::new(tables, &tenant).policy().is_deleted()
+                TenantRows::new(tables, &tenant)
+                    .policy_view()
+                    .settings
+                    .tenant
+                    .is_deleted()
             })
         };
         if !is_deleted().await? {

@@ -103,7 +103,7 @@ pub(crate) fn connect(engine: &Engine, url: &str, api_key_file: Option<&Path>) -
 }
 
 pub(crate) fn is_enabled(rows: TenantRows<'_>) -> bool {
-    let policies = rows.policies();
+    let policies = rows.settings();
     policies.number("qdrant.enabled", "") == Some(1) && !policies.tenant.is_deleted()
 }
 

@@ -1,48 +1,42 @@
-//! What accepting a team's invitation does to the tenant's list of projects.
+//! What accepting a team's invitation does to the tenant's projects.
 
 use std::collections::BTreeSet;
 
-use waggle_config::policy_file::{self, Owner};
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::scope::name_key;
-use waggle_domain::federation::{Share, Sharing};
-use waggle_domain::governance::members::{Access, Change, Projects};
-use waggle_domain::governance::policy::{Pattern, Policies, Policy};
-use waggle_domain::governance::repositories::{Repositories, check_description, check_entry, is_shared_name};
-use waggle_proto::wire::federation::call::Kind;
+use waggle_domain::federation::Sharing;
+use waggle_domain::governance::members::{Access, entry_name};
+use waggle_domain::governance::projects::{Decision, Decisions, Edit, List, path_of};
+use waggle_domain::governance::repositories::is_shared_name;
 use waggle_proto::wire::site::{Accept, Project, Terms};
 
-use super::registry::encode_policy;
-use super::terms::{Agreement, crosses, path_of};
-use super::{Site, call, team};
+use super::Site;
+use super::projects::{Edited, Request};
+use super::terms::{Agreement, crosses};
 use crate::error::CallError;
+
+/// The most projects whose access an invitation states. A branch fetches the others.
+const ACCESS_MAX: usize = 500;
 
 #[derive(Default)]
 pub(super) struct Listing {
     /// As it will be.
-    pub(super) list: Repositories,
+    pub(super) list: List,
     /// With only what is new here.
     pub(super) added: Vec<Project>,
     /// The projects in use, for a list that is new.
     pub(super) kept: Vec<String>,
     pub(super) warnings: Vec<String>,
-    /// The list as a policy, if it changes.
-    changed: Option<Policy>,
-    /// The projects whose access changes, in order.
-    access: Vec<(String, Change)>,
+    edits: Vec<Edit>,
 }
 
 /// The read-only projects among those that cross, and the open ones below them.
 pub(super) fn access_of(sharing: &Sharing) -> Vec<Project> {
-    let members = Projects::of(&sharing.clone().into_policy());
-    let mut names = BTreeSet::from_iter(members.entries().map(|(key, _)| key.to_owned()));
+    let mut names = BTreeSet::from_iter(sharing.entries().iter().map(|(key, _)| key.to_owned()));
     names.extend(sharing.rules().map(|(pattern, _)| pattern.to_string()));
     let mut all = Vec::new();
     for name in names.into_iter().filter(|name| crosses(sharing, name)) {
-        if let Some((_, entry)) = members.nearest(&name_key(path_of(&name)))
-            && entry.access != Access::Restricted
-        {
+        if let Some((_, entry)) = sharing.entries().nearest(&name_key(path_of(&name))) {
             all.push(Project {
                 name,
                 description: String::new(),
@@ -50,60 +44,60 @@ pub(super) fn access_of(sharing: &Sharing) -> Vec<Project> {
             });
         }
     }
+    all.truncate(ACCESS_MAX);
     all
 }
 
-/// The names come from another site.
-fn is_valid(name: &str) -> bool {
-    name != "*" && check_entry(name).is_ok() && is_shared_name(path_of(name)) && !name.contains(char::is_control)
-}
-
-impl Listing {
-    /// Takes the inviter's access for a project that is open here.
-    fn take_access(&mut self, members: &mut Projects, project: &Project) {
-        let path = path_of(&project.name);
-        let access = if project.is_read_only {
-            Access::ReadOnly
-        } else {
-            Access::Open
-        };
-        if members.access(&name_key(path)) != access {
-            let change = Change {
-                access: Some(access),
-                members: Some(BTreeSet::new()),
-                ..Change::default()
-            };
-            members.change(&self.list, path, &change);
-            self.access.push((path.to_owned(), change));
+/// What an invitation says about each project. Only for those that `is_new` does its access count.
+fn decisions_in(terms: &Terms, is_new: impl Fn(&str) -> bool) -> Vec<Decision> {
+    let aliases = Vec::from_iter(terms.aliases.iter().filter_map(|alias| alias.split_once('=')));
+    let access = || terms.access.iter().take(ACCESS_MAX);
+    let mut all: Vec<Decision> = Vec::new();
+    let mut note = |name: &str, change: &dyn Fn(&mut Decision)| {
+        let alias = aliases.iter().find(|(alias, _)| name_key(alias) == name_key(name));
+        let name = alias.map_or(name, |(_, project)| project).trim();
+        let place = all
+            .iter()
+            .position(|known| name_key(&known.name) == name_key(name))
+            .unwrap_or(all.len());
+        if place == all.len() {
+            all.push(Decision {
+                name: name.to_owned(),
+                ..Decision::default()
+            });
         }
-        let shown = self
-            .added
-            .iter_mut()
-            .find(|added| name_key(&added.name) == name_key(&project.name));
-        match shown {
-            Some(added) => added.is_read_only = project.is_read_only,
-            None => self.added.push(project.clone()),
-        }
+        change(&mut all[place]);
+    };
+    for project in &terms.projects {
+        note(&project.name, &|decision| {
+            decision.is_listed = true;
+            decision.description.clone_from(&project.description);
+        });
     }
+    for (alias, project) in &aliases {
+        note(project, &|decision| decision.other_names.push(alias.trim().to_owned()));
+    }
+    for project in access() {
+        note(&project.name, &|_| {});
+    }
+    for decision in all.iter_mut().filter(|one| is_new(&one.name)) {
+        let below = format!("{}/", name_key(path_of(&decision.name)));
+        let above = access().filter(|one| below.starts_with(&format!("{}/", name_key(path_of(&one.name)))));
+        decision.is_read_only = above
+            .max_by_key(|one| path_of(&one.name).len())
+            .is_some_and(|one| one.is_read_only);
+    }
+    all
 }
 
 impl Site {
     /// The shared projects that hold anything, or have members.
-    pub(super) async fn projects_in_use(&self, tenant: &TenantId) -> Result<Vec<String>, CallError> {
-        let all = Sharing::from_rules(Pattern::covering("default").map(|any| (any, Share::from_bits(1))));
-        let plan = Kind::Plan(encode_policy(&all.into_policy()));
-        let planned = self.at_leader(call(tenant, "", plan)).await?.planned;
-        let mut names = Vec::from_iter(planned.into_iter().map(|planned| planned.project));
-        let members = self
-            .directory()
-            .policies
-            .get(tenant)
-            .map(Projects::of)
-            .unwrap_or_default();
-        names.extend(members.entries().map(|(_, entry)| entry.name.clone()));
-        let mut seen = BTreeSet::new();
-        names.retain(|name| is_shared_name(name) && seen.insert(name_key(name)));
-        Ok(names)
+    async fn projects_in_use(&self, tenant: &TenantId) -> Result<Vec<String>, CallError> {
+        let mut names = self.stored_projects(tenant).await?;
+        for (key, entry) in self.directory().sharing(tenant, "").entries().iter() {
+            names.entry(key.to_owned()).or_insert_with(|| entry.name.clone());
+        }
+        Ok(names.into_values().filter(|name| is_shared_name(name)).collect())
     }
 
     pub(super) async fn plan_listing(
@@ -113,125 +107,115 @@ impl Site {
         terms: &Terms,
         accept: &Accept,
     ) -> Result<Listing, CallError> {
-        let before = self.repositories(&agreement.tenant).await?;
+        let tenant = &agreement.tenant;
+        let before = self.projects(tenant).await?;
         let agreed = self.under_terms(peer, agreement);
-        let members = Projects::of(&agreed.clone().into_policy());
+        let earlier_rules = self.directory().sharing(tenant, peer);
         let is_new_link = self.directory().sites.peer(peer).is_none();
-        let has_members = self.engine.require_format(FormatVersion::EIGHTH).is_ok();
+        // Accepting again, as after a change of address, does not undo what an administrator has decided since.
+        let mut said = decisions_in(terms, |name| is_new_link || !crosses(&earlier_rules, name));
+        said.retain(|one| !accept.without_projects && entry_name(&one.name).is_ok() && crosses(&agreed, &one.name));
         let mut listing = Listing {
-            list: before.clone(),
+            list: before.list().clone(),
             ..Listing::default()
         };
-        for project in terms.projects.iter().filter(|_| !accept.without_projects) {
-            let name = &project.name;
-            if !is_valid(name) || !crosses(&agreed, name) {
-                continue;
-            }
-            let entries = listing.list.shared.get_or_insert_default();
-            let is_new = entries.iter().all(|entry| name_key(entry) != name_key(name));
-            entries.extend(is_new.then(|| name.clone()));
-            let mut added = Project {
-                name: name.clone(),
-                ..Project::default()
-            };
-            let description = format!("{name}={}", project.description);
-            if !project.description.is_empty()
-                && before.description(name).is_empty()
-                && check_description(&description).is_ok()
+        if said.is_empty() {
+            return Ok(listing);
+        }
+        let listed = Vec::from_iter(said.iter().filter(|one| one.is_listed).map(|one| one.name.clone()));
+        if !before.list().exists() && !listed.is_empty() {
+            self.keep_shared(tenant, listed, &mut listing).await?;
+        }
+        listing.edits.push(Edit::Follow(Decisions {
+            site: peer.to_owned(),
+            projects: said.clone(),
+            only_add: true,
+        }));
+        let trial = Request {
+            edits: &listing.edits,
+            new_link: Some((peer, &agreed)),
+            dry_run: true,
+            ..Request::default()
+        };
+        let Edited { after, report, .. } = Box::pin(self.edit_projects("", tenant, trial)).await?;
+        for Decision { name, .. } in said {
+            let key = name_key(&name);
+            let description =
+                Some(after.list().description(&name)).filter(|new| *new != before.list().description(&name));
+            let access = after.access(path_of(&name));
+            let has_new_access = access != before.access(path_of(&name));
+            if after.list().has_entry(&key) != before.list().has_entry(&key) || description.is_some() || has_new_access
             {
-                listing.list.descriptions.push(description);
-                added.description.clone_from(&project.description);
-            }
-            if is_new || !added.description.is_empty() {
-                listing.added.push(added);
-            }
-        }
-        let earlier_rules = self.directory().sharing(&agreement.tenant, peer);
-        let mut changed_members = members.clone();
-        for project in terms
-            .access
-            .iter()
-            .filter(|_| !accept.without_projects)
-            .take(Projects::ENTRIES_MAX)
-        {
-            let name = &project.name;
-            // Accepting again, as after a change of address, does not undo what an administrator has decided since.
-            let is_new = is_new_link || !crosses(&earlier_rules, name);
-            let is_open = members.access(&name_key(path_of(name))) == Access::Open;
-            if !is_valid(name) || !crosses(&agreed, name) || !is_new || !is_open {
-                continue;
-            }
-            if has_members {
-                listing.take_access(&mut changed_members, project);
-            } else if project.is_read_only {
-                listing.warnings.push(format!(
-                    "{name:?} is read-only at {peer}, but that needs data format 8 here"
-                ));
+                listing.added.push(Project {
+                    description: description.unwrap_or_default().to_owned(),
+                    is_read_only: access == Access::ReadOnly,
+                    name,
+                });
             }
         }
-        if before.shared.is_none() && listing.list.shared.is_some() {
-            self.keep_shared(&agreement.tenant, &mut listing).await?;
-        }
-        if listing.list != before {
-            let file = policy_file::parse(&listing.list.to_policy_file(), Owner::Tenant).map_err(|problems| {
-                let why = format!(
-                    "its projects cannot be listed here ({}); pass --no-projects",
-                    problems.join("; ")
-                );
-                CallError::invalid("invitation", why)
-            })?;
-            listing.changed = Some(file.policy);
-        }
+        listing.warnings.extend(report.warnings);
+        listing.list = after.list().clone();
         Ok(listing)
     }
 
     /// Without a list every project is shared, and a first one must not end that for work in progress.
-    async fn keep_shared(&self, tenant: &TenantId, listing: &mut Listing) -> Result<(), CallError> {
-        for name in self.projects_in_use(tenant).await? {
-            if listing.list.admits(listing.list.resolve(&name)) {
-                continue;
-            }
-            if check_entry(&name).is_err() || name.contains(char::is_control) {
-                listing.warnings.push(format!(
+    async fn keep_shared(
+        &self,
+        tenant: &TenantId,
+        listed: Vec<String>,
+        listing: &mut Listing,
+    ) -> Result<(), CallError> {
+        let mut first = listing.list.to_stored();
+        first.shared = Some(listed.clone());
+        let first = List::new(&first);
+        for name in self
+            .projects_in_use(tenant)
+            .await?
+            .into_iter()
+            .filter(|name| !first.admits(name))
+        {
+            match entry_name(&name) {
+                Ok(_) => listing.kept.push(name),
+                Err(_) => listing.warnings.push(format!(
                     "no list can name {name:?}, so people's new work there becomes personal"
-                ));
-                continue;
+                )),
             }
-            listing.list.shared.get_or_insert_default().push(name.clone());
-            listing.kept.push(name);
         }
+        listing
+            .edits
+            .push(Edit::SetList([listed, listing.kept.clone()].concat()));
         Ok(())
     }
 
     /// For a tenant's policy that had no list. It must stay changeable while the tenant's data cannot be read.
-    pub(super) async fn first_list_warning(&self, tenant: &TenantId, policy: &Policy) -> Option<String> {
-        let before = self.repositories(tenant).await.ok()?;
-        let after = Repositories::of(&Policies {
-            tenant: policy.clone(),
-            cluster: Policy::default(),
-        });
-        after.shared.as_ref()?;
+    pub(super) async fn first_list_warning(&self, tenant: &TenantId, edited: &Edited) -> Option<String> {
+        let [before, after] = [&edited.before, &edited.after].map(|projects| projects.list());
+        if !after.exists() {
+            return None;
+        }
         let mut names = self.projects_in_use(tenant).await.ok()?;
-        names.retain(|name| before.admits(name) && !after.admits(after.resolve(name)));
+        names.retain(|name| before.admits(name) && !after.admits(name));
         (!names.is_empty()).then(|| {
             format!("people's new work in these projects becomes personal, because the list omits them: {names:?}")
         })
     }
 
-    pub(super) async fn apply_listing(&self, by: &str, tenant: &TenantId, listing: &Listing) -> Result<(), CallError> {
-        if listing.added.is_empty() {
+    pub(super) async fn apply_listing(
+        &self,
+        by: &str,
+        peer: &str,
+        agreement: &Agreement,
+        listing: &Listing,
+    ) -> Result<(), CallError> {
+        if listing.edits.is_empty() {
             return Ok(());
         }
-        let change = |policy: &mut Policy| {
-            if let Some(list) = &listing.changed {
-                team::replace_list(policy, list);
-            }
-            for (name, change) in &listing.access {
-                let mut members = Projects::of(policy);
-                members.change(&listing.list, name, change);
-                members.store(policy);
-            }
+        let agreed = self.under_terms(peer, agreement);
+        let request = Request {
+            edits: &listing.edits,
+            new_link: Some((peer, &agreed)),
+            ..Request::default()
         };
-        self.change_policy(by, tenant, change).await.map(drop)
+        self.edit_projects(by, &agreement.tenant, request).await.map(drop)
     }
 }

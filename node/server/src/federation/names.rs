@@ -96,7 +96,7 @@ impl Feed<'_> {
         let known = request.known_names;
         let mut sender = self.site.senders.0.lock().remove(&key).unwrap_or_default();
         let read = self.read(move |_, rows, peer| {
-            if !Sharing::new(rows.policy(), peer).sends_names() {
+            if !rows.sharing(peer).sends_names() {
                 return Ok((Sender::default(), Some(Vec::new())));
             }
             let feed = feed_for(rows, peer, &request)?;

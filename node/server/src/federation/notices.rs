@@ -8,13 +8,14 @@ use waggle_domain::base::kind::Kind;
 use waggle_domain::base::removal_flag::RemovalFlag;
 use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
-use waggle_domain::federation::{Action, Batch, RecordKey, Value};
+use waggle_domain::federation::{Action, Batch, Move, Record, RecordKey, Value, check_site_name};
+use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::removal::HiddenPassages;
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_federation::spans;
 use waggle_language::deleted::{hidden_passages, passages_for_earlier_site};
-use waggle_proto::log::decode_shipped;
+use waggle_proto::log::{decode_moves, decode_shipped, encode_move};
 use waggle_proto::wire::federation;
 
 use crate::engine::Engine;
@@ -22,6 +23,8 @@ use crate::rpc::forget::repetitions_of;
 
 /// Turns in one command.
 const HIDDEN_AT_ONCE: usize = 256;
+/// For decoding the moves of one batch.
+const MOVE_STEPS_MAX: usize = 200_000;
 /// A search that a peer dates further ahead is noted once its time has come.
 const AHEAD_MAX: i64 = 300 * Millis::SECOND;
 
@@ -45,8 +48,11 @@ pub(super) fn attach(rows: TenantRows<'_>, peer_format: FormatVersion, batch: &m
     {
         match (shipped.record.key, shipped.record.is_deleted()) {
             (RecordKey::Memory(id), true) if rows.has_flag(RemovalFlag::Deleted(id)) => {
-                batch.deleted.extend(id.bytes())
+                batch.deleted.extend(id.bytes());
+                batch.moves.extend(rows.move_of(id).iter().flat_map(encode_move));
             }
+            // A hub passes on the moves of others.
+            (RecordKey::Memory(id), true) => batch.moves.extend(rows.move_of(id).iter().flat_map(encode_move)),
             (RecordKey::Turn(id), false) => {
                 let hidden = if takes_spans {
                     batch.spans.extend(spans::pack(rows, id));
@@ -73,6 +79,7 @@ pub(super) struct Notices {
     deleted: Vec<u8>,
     passages: Vec<u8>,
     spans: Vec<u8>,
+    moves: Vec<u8>,
 }
 
 impl Notices {
@@ -82,6 +89,7 @@ impl Notices {
             deleted: std::mem::take(&mut batch.deleted),
             passages: std::mem::take(&mut batch.passages),
             spans: std::mem::take(&mut batch.spans),
+            moves: std::mem::take(&mut batch.moves),
         }
     }
 
@@ -115,6 +123,7 @@ impl Notices {
                 passages.statements.push(statement);
             }
         };
+        let moves = self.moves_among(&tombstones);
         let deleted = self.deleted.as_chunks().0.iter().map(|id| MemoryId::from_bytes(*id));
         let deleted = deleted
             .filter(|id| tombstones.remove(id))
@@ -125,7 +134,14 @@ impl Notices {
         if engine.require_format(FormatVersion::EIGHTH).is_ok() {
             actions = self.hiding_spans(rows, &projects);
             let deleted = std::mem::take(&mut deleted);
-            let replies = Vec::from_iter(deleted.iter().flat_map(|memory| repetitions_of(rows, memory)));
+            // The replies that repeat a moved note stay readable, unless it now has fewer readers than they have.
+            let is_gone = |memory: &&Memory| moves.get(&memory.id).is_none_or(|moved| moved.is_narrowed);
+            let replies = Vec::from_iter(
+                deleted
+                    .iter()
+                    .filter(is_gone)
+                    .flat_map(|memory| repetitions_of(rows, memory)),
+            );
             let parts = replies.chunks(HIDDEN_AT_ONCE);
             actions.extend(parts.map(|some| Action::HideSpans(Vec::new(), some.to_vec())));
             let ids = Vec::from_iter(deleted.iter().map(|memory| memory.id));
@@ -159,7 +175,21 @@ impl Notices {
         let search = is_news.then_some(Action::NoteSearch(self.searched_at));
         actions.extend(hidden.chunks(HIDDEN_AT_ONCE).map(|some| Action::Hide(some.to_vec())));
         actions.extend(search);
+        if !moves.is_empty() && engine.require_format(FormatVersion::NINTH).is_ok() {
+            actions.push(Action::NoteMoves(moves.into_values().collect()));
+        }
         actions
+    }
+
+    /// By their originals. Without its notice, a move is a deletion.
+    fn moves_among(&self, tombstones: &BTreeSet<MemoryId>) -> BTreeMap<MemoryId, Move> {
+        let mut moves = decode_moves(&self.moves, &mut { MOVE_STEPS_MAX }).unwrap_or_default();
+        moves.retain(|moved| {
+            let is_valid =
+                moved.seen.len() <= Record::HEADS_MAX && moved.seen.iter().all(|id| check_site_name(&id.site).is_ok());
+            is_valid && tombstones.contains(&moved.original)
+        });
+        moves.into_iter().map(|moved| (moved.original, moved)).collect()
     }
 
     /// For the spans that are new, in turns that are here or among `arriving`.

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::federation::{Share, Sharing};
 use waggle_domain::governance::policy::Pattern;
+use waggle_domain::governance::projects::path_of;
 use waggle_domain::governance::repositories::ALL;
 use waggle_federation::{Code, convert};
 use waggle_proto::wire::federation::Link;
@@ -49,7 +50,7 @@ pub(super) fn describe(feed: &mut Feed, ours: &Side<'_>, peer: &str, link: &Link
     for pattern in &patterns {
         let name = pattern.to_string();
         // No rule lets a restricted project cross.
-        if ours.sharing.excludes(super::terms::path_of(&name)) {
+        if ours.sharing.excludes(path_of(&name)) {
             continue;
         }
         // `acme/*` covers `acme` too, but unless that is a project, whoever wrote it has only left out the `/*`.

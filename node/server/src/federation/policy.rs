@@ -22,6 +22,7 @@ use waggle_proto::wire::federation::{Call, Reply, ShardPolicy};
 use waggle_proto::wire::policy_reply::Setting;
 use waggle_proto::wire::{PolicyReply, PolicyRequest, SweepReport};
 
+use super::projects::Request;
 use super::registry::{decode_policy, encode_policy};
 use super::{Site, call, tenant_of};
 use crate::error::CallError;
@@ -61,6 +62,16 @@ impl Site {
             tracing::info!(by, %tenant, "changed a quota");
             return Ok(PolicyReply::default());
         }
+        if let Some((tenant, asked)) = tenant.as_ref().zip(request.projects.as_ref()) {
+            let edit = Request {
+                edits: &asked.read()?,
+                dry_run: request.dry_run,
+                needs_confirmation: !asked.is_confirmed,
+                accepts_new_names: asked.accepts_new_names,
+                ..Request::default()
+            };
+            return Box::pin(self.edit_and_report(by, tenant, edit)).await;
+        }
         if let Some((tenant, change)) = tenant.as_ref().zip(request.team.and_then(|team| team.change)) {
             return Box::pin(self.change_team(by, tenant, change, request.dry_run)).await;
         }
@@ -99,17 +110,26 @@ impl Site {
                     "the file has no [repositories], so it removes the list, and every repository is then shared";
                 reply.warnings.push(warning.to_owned());
             }
-            if let Some(tenant) = tenant.as_ref().filter(|_| !had_list) {
-                reply
-                    .warnings
-                    .extend(Box::pin(self.first_list_warning(tenant, policy)).await);
-            }
             reply.due = Some(self.preview(tenant.as_ref(), policy).await);
-            if !request.dry_run {
-                *policy = match &tenant {
-                    Some(tenant) => self.change_policy(by, tenant, |policy| file.apply_to(policy)).await?,
-                    None => self.change_cluster_policy(by, &file, &mut reply.warnings).await?,
+            if let Some(tenant) = &tenant {
+                let replace = |policy: &mut Policy| file.apply_to(policy);
+                let edit = Request {
+                    first: Some(&replace),
+                    dry_run: request.dry_run,
+                    ..Request::default()
                 };
+                let edited = Box::pin(self.edit_projects(by, tenant, edit)).await?;
+                if !had_list {
+                    reply
+                        .warnings
+                        .extend(Box::pin(self.first_list_warning(tenant, &edited)).await);
+                }
+                reply.warnings.extend(edited.report.warnings);
+                *policy = edited.policy;
+            } else if !request.dry_run {
+                *policy = self.change_cluster_policy(by, &file, &mut reply.warnings).await?;
+            }
+            if !request.dry_run {
                 reply.applied = true;
                 let tenant = request.tenant.as_str();
                 tracing::info!(by, tenant, version = policy.version, "applied a policy");
@@ -192,30 +212,33 @@ impl Site {
         Ok(())
     }
 
-    /// Changes a tenant's policy. It is in force in the data shard when this returns.
+    /// Changes settings of a tenant's policy other than its projects. It is in force in the data shard when this returns.
     pub(super) async fn change_policy(
         &self,
         by: &str,
         tenant: &TenantId,
         change: impl Fn(&mut Policy) + Sync,
     ) -> Result<Policy, CallError> {
-        let cluster = self.cluster_policy().await?;
         let committed = self.commit(by, |directory| {
             let mut policy = directory.policies.get(tenant).cloned().unwrap_or_default();
             change(&mut policy);
-            super::members::complete(&mut policy, &cluster)?;
             policy.version += 1;
             Ok(Command::SetPolicy(tenant.clone(), policy))
         });
         let policy = committed.await?.policies.get(tenant).cloned().unwrap_or_default();
-        let install = call(tenant, "", Kind::Install(encode_policy(&policy)));
+        self.install_policy(tenant, &policy).await?;
+        Ok(policy)
+    }
+
+    pub(super) async fn install_policy(&self, tenant: &TenantId, policy: &Policy) -> Result<(), CallError> {
+        let install = call(tenant, "", Kind::Install(encode_policy(policy)));
         self.at_leader(install).await.map_err(|error| {
             error.code.with(format!(
                 "the policy is saved, and takes effect when the tenant's shard is available: {}",
                 error.detail
             ))
         })?;
-        Ok(policy)
+        Ok(())
     }
 
     pub(super) async fn cluster_policy(&self) -> Result<Policy, CallError> {
@@ -238,7 +261,7 @@ impl Site {
             let command = Command::SetClusterPolicy(policy.clone());
             self.engine.execute_as(by, ShardId::META, command).await?;
         }
-        Box::pin(self.complete_all(by, &policy)).await?;
+        warnings.extend(Box::pin(self.follow_cluster_policy(by, &current)).await?);
         for (shard, reply) in self.ask_shards(self.data_shards(), "", &policy, false).await {
             if reply.is_none() {
                 warnings.push(format!(
@@ -344,7 +367,7 @@ impl Site {
             };
             for tenant in &all {
                 engine.with_rows(shard, tenant, |rows| {
-                    let mut policies = rows.policies();
+                    let mut policies = rows.settings();
                     if only.is_some() {
                         policies.tenant.clone_from(&policy);
                     } else {

@@ -90,11 +90,17 @@ impl Site {
     ) -> Result<Arc<Directory>, CallError> {
         loop {
             let command = change(&*self.refresh().await?)?;
-            match self.engine.execute_as(by, ShardId::META, command).await {
-                Ok(()) => return self.refresh().await,
-                Err(error) if error.is_version_conflict() => {}
-                Err(error) => return Err(error),
+            if self.try_commit(by, command).await? {
+                return self.refresh().await;
             }
+        }
+    }
+
+    /// Returns false if another change came between.
+    pub(super) async fn try_commit(&self, by: &str, command: Command) -> Result<bool, CallError> {
+        match self.engine.execute_as(by, ShardId::META, command).await {
+            Err(error) if error.is_version_conflict() => Ok(false),
+            result => result.map(|()| true),
         }
     }
 
@@ -265,7 +271,7 @@ impl Site {
         if accept.agree
             && let Some(terms) = self.current_terms(&invitation).await
         {
-            let agreement = self.check_terms(&terms, accept.without_names).await?;
+            let agreement = self.check_offer(&invitation.inviter, &terms, accept).await?;
             let listing = Box::pin(self.plan_listing(&invitation.inviter, &agreement, &terms, accept)).await?;
             agreed = Some((agreement, listing));
         }
@@ -315,7 +321,7 @@ impl Site {
         self.change_sites(join).await?;
         if let Some((agreement, listing)) = agreed {
             // First, so that a read-only project is never open once it has arrived.
-            Box::pin(self.apply_listing(by, &agreement.tenant, &listing)).await?;
+            Box::pin(self.apply_listing(by, &inviter.name, &agreement, &listing)).await?;
             Box::pin(self.agree(&inviter.name, by, &agreement)).await?;
         }
         Ok(inviter.name)

@@ -91,6 +91,8 @@ impl Feed<'_> {
             | Kind::Directory(_)
             | Kind::LookUpNames(_)
             | Kind::StoreNames(_)
+            | Kind::Follow(_)
+            | Kind::IsBranch(_)
             | Kind::Links(_)
             | Kind::Verify(_)
             | Kind::Retry(_)
@@ -153,7 +155,11 @@ impl Feed<'_> {
 
     /// Installs a policy and runs a step of its scan. Returns whether more steps are needed.
     async fn install(&self, policy: Policy) -> Result<bool, CallError> {
-        if self.read(|_, rows, _| rows.policy().version).await? < policy.version {
+        if self
+            .read(|_, rows, _| rows.policy_view().settings.tenant.version)
+            .await?
+            < policy.version
+        {
             self.site
                 .engine
                 .execute(self.shard, Command::InstallPolicy(self.tenant.clone(), policy))
@@ -233,6 +239,7 @@ impl Feed<'_> {
                 }
             }
             if request.known_names.is_some() {
+                response.decisions = Box::pin(self.decisions(request.known_decisions)).await?;
                 Box::pin(self.add_names(request, &mut response)).await?;
             }
             return Ok(Reply {
@@ -249,7 +256,7 @@ impl Feed<'_> {
         let has_facts = merge.batch.as_ref().is_some_and(|batch| batch.has_facts);
         let prepared = self.read(move |engine, rows, _| {
             // Apply would refuse the batch, but only after its text has reached the log.
-            if rows.policy().is_deleted() {
+            if rows.policy_view().settings.tenant.is_deleted() {
                 return Err(Code::Unavailable.with("the tenant was deleted"));
             }
             // The pull used the meta shard's rules. Checking it against older ones would quarantine good records.
@@ -257,7 +264,7 @@ impl Feed<'_> {
                 || directory
                     .policies
                     .get(rows.tenant())
-                    .is_none_or(|policy| policy.version > rows.policy().version)
+                    .is_none_or(|policy| policy.version > rows.policy_view().settings.tenant.version)
             {
                 return Err(Code::Unavailable.with("a new policy is being installed"));
             }

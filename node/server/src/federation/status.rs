@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::scope::{name_key, namespace_of};
 use waggle_domain::cluster::meta::{NodeId, NodeState};
-use waggle_domain::federation::{Peer, Sharing, site_of};
+use waggle_domain::federation::{OfficeRole, Peer, Sharing, site_of};
 use waggle_domain::governance::policy::Policy;
 use waggle_domain::governance::repositories::{ALL, THIS_SITE};
 use waggle_domain::graph::attributes::Audience;
@@ -166,7 +166,15 @@ impl Stalls {
 pub(super) fn feed(engine: &Engine, rows: TenantRows<'_>, peer: &str) -> (site::Feed, Option<u64>) {
     let (state, backlog) = (rows.peer_state(peer), Outbound::new(rows, peer, None).backlog());
     let view = rows.peer_view(peer);
+    let sharing = rows.sharing(peer);
+    let (peer_role, differences) = match sharing.role() {
+        Some(OfficeRole::Main) => ("main_office", rows.project_settings().differences_from(peer)),
+        Some(OfficeRole::Branch) if sharing.main_office().is_none() => ("branch", Vec::new()),
+        _ => ("", Vec::new()),
+    };
     let feed = site::Feed {
+        peer_role: peer_role.to_owned(),
+        differences,
         refused_by_peer: view.refused,
         skipped_deletions: view.skipped.len() as u32,
         scanning: rows.needs_scan(),
@@ -241,7 +249,7 @@ pub(super) fn plan(rows: TenantRows<'_>, policy: Policy, peer: &str) -> Vec<site
 
 /// The stored projects that are named exactly like a rule's pattern or prefix.
 pub(super) fn named_projects(rows: TenantRows<'_>, peer: &str) -> Vec<String> {
-    let sharing = Sharing::new(rows.policy(), peer);
+    let sharing = rows.sharing(peer);
     let names = sharing
         .rules()
         .map(|(pattern, _)| pattern.to_string().trim_end_matches("/*").to_owned());

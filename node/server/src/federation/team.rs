@@ -4,11 +4,12 @@ use waggle_config::policy_file::{self, Owner};
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::governance::policy::{Pattern, Policy};
-use waggle_domain::governance::repositories::SECTION;
+use waggle_domain::governance::projects::{Edit, Projects};
 use waggle_proto::wire::PolicyReply;
 use waggle_proto::wire::team_change::Change;
 
 use super::Site;
+use super::projects::Request;
 use crate::error::CallError;
 
 /// No section of a policy file has this name, so applying a file keeps it.
@@ -35,17 +36,14 @@ fn set_administrator(policy: &mut Policy, id: &str, is_one: bool) {
     }
 }
 
-/// Gives a policy the list of projects that `given` has.
-pub(super) fn replace_list(policy: &mut Policy, given: &Policy) {
-    let is_other = |name: &String| name.split('.').next() != Some(SECTION);
-    policy.settings.retain(|name, _| is_other(name));
-    policy.texts.retain(|name, _| is_other(name));
-    policy
-        .settings
-        .extend(given.settings.clone().into_iter().filter(|(name, _)| !is_other(name)));
-    policy
-        .texts
-        .extend(given.texts.clone().into_iter().filter(|(name, _)| !is_other(name)));
+/// A gateway of an earlier release sends the whole list as a policy file.
+fn edits_of_file(text: &str) -> Result<Vec<Edit>, CallError> {
+    let file = policy_file::parse(text, Owner::Tenant);
+    let file = file.map_err(|problems| CallError::invalid("repositories", problems.join("; ")))?;
+    let list = Projects::of_tenant(&file.policy).list().to_stored();
+    let mut edits = vec![Edit::SetAliases(list.aliases), Edit::SetDescriptions(list.descriptions)];
+    edits.extend(list.shared.map(Edit::SetList));
+    Ok(edits)
 }
 
 impl Site {
@@ -57,17 +55,18 @@ impl Site {
         dry_run: bool,
     ) -> Result<PolicyReply, CallError> {
         self.engine.require_format(FormatVersion::FIFTH)?;
+        let edit = async |edits: Vec<Edit>| {
+            let request = Request {
+                edits: &edits,
+                dry_run,
+                ..Request::default()
+            };
+            self.edit_and_report(by, tenant, request).await
+        };
         let changed = match change {
-            Change::Members(asked) => return self.change_members(by, tenant, &asked, dry_run).await,
-            Change::Confirm(name) => self.confirm_members(by, tenant, &name).await,
-            Change::Repositories(text) => {
-                let file = policy_file::parse(&text, Owner::Tenant);
-                let given = file
-                    .map_err(|problems| CallError::invalid("repositories", problems.join("; ")))?
-                    .policy;
-                self.change_policy(by, tenant, |policy| replace_list(policy, &given))
-                    .await
-            }
+            Change::Members(asked) => return edit(vec![Edit::Members(asked.name.clone(), asked.read()?)]).await,
+            Change::Confirm(name) => return edit(vec![Edit::Confirm(name)]).await,
+            Change::Repositories(text) => return edit(edits_of_file(&text)?).await,
             Change::Promote(id) => {
                 let known = self
                     .refresh()

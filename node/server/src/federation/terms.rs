@@ -7,9 +7,10 @@ use waggle_domain::base::id::TenantId;
 use waggle_domain::base::owner::PERSONAL;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::cluster::meta::ShardId;
-use waggle_domain::federation::{Peer, Rules, Share, Sharing};
-use waggle_domain::governance::policy::{Pattern, Policies, Policy};
-use waggle_domain::governance::repositories::{ALL, Repositories};
+use waggle_domain::federation::{OfficeRole, Peer, Rules, Share, Sharing};
+use waggle_domain::governance::policy::{Pattern, Policy};
+use waggle_domain::governance::projects::{List, path_of};
+use waggle_domain::governance::repositories::ALL;
 use waggle_domain::state::tables::typed;
 use waggle_federation::{Code, convert, invitation};
 use waggle_proto::wire::federation::call::Kind;
@@ -20,17 +21,22 @@ use super::Site;
 use super::list::access_of;
 use crate::error::CallError;
 
+const PATTERNS_MAX: usize = Policy::VALUES_MAX / 2;
+
 /// Checked terms.
 pub(super) struct Agreement {
     pub(super) tenant: TenantId,
     rules: Rules,
     without_names: bool,
     warnings: Vec<String>,
+    /// What the other site is from now on.
+    role: Option<OfficeRole>,
 }
 
 impl Agreement {
     /// What an operator has excluded or limited to one direction stays so.
     fn apply_to(&self, sharing: &mut Sharing) {
+        sharing.set_role(self.role);
         let before = sharing.clone();
         for (pattern, share) in &self.rules {
             let known = before.covering(pattern).unwrap_or(*share);
@@ -63,6 +69,7 @@ impl Site {
                 }
             }
             sharing.set_offered(false);
+            sharing.set_role(None);
         };
         for tenant in directory.tenants(peer) {
             if directory.sharing(&tenant, peer).is_offered() {
@@ -75,7 +82,9 @@ impl Site {
     /// The terms of a new invitation, with what they let leave.
     pub(super) async fn propose_terms(&self, peer: &str, proposal: Proposal) -> Result<(Agreement, Offer), CallError> {
         let tenant = self.tenant(&proposal.tenant).await?;
-        let list = self.repositories(&tenant).await?;
+        let projects = self.projects(&tenant).await?;
+        let list = projects.list().to_stored();
+        let link = self.directory().sharing(&tenant, peer);
         for name in &proposal.patterns {
             self.check_shareable(&tenant, &pattern_of(name)?, true)?;
         }
@@ -104,9 +113,17 @@ impl Site {
             transit: proposal.transit,
         };
         let mut sharing = Sharing::from_rules([]);
+        // Many projects below one prefix would not fit into an invitation, and the prefix's rule shares them all.
+        let has_too_many = names.len() > PATTERNS_MAX;
+        let patterns = BTreeSet::from_iter(
+            names
+                .iter()
+                .filter(|_| has_too_many)
+                .filter_map(|name| pattern_of(name).ok()),
+        );
         for name in &names {
             let pattern = pattern_of(name)?;
-            if !self.is_restricted(&tenant, &pattern) {
+            if !link.excludes(path_of(name)) && !is_covered_by_another(&patterns, &pattern) {
                 sharing.set(pattern, Some(share));
             }
         }
@@ -115,9 +132,9 @@ impl Site {
         for alias in &list.aliases {
             let (covered, others): (Vec<_>, Vec<_>) =
                 alias.splitn(2, '=').partition(|name| sharing.of_project(name).send);
-            let is_restricted = |name: &str| self.directory().sharing(&tenant, peer).excludes(name);
+            let is_restricted = |name: &str| link.excludes(name);
             if !covered.is_empty() && !alias.splitn(2, '=').any(is_restricted) {
-                aliases.push(alias.clone());
+                aliases.extend((aliases.len() < PATTERNS_MAX).then(|| alias.clone()));
                 for name in others {
                     match self.usable(name) {
                         Ok(pattern) => sharing.set(pattern, Some(share)),
@@ -136,9 +153,13 @@ impl Site {
             aliases,
             // Until then, a node of an earlier release may answer.
             can_be_asked: self.engine.require_format(FormatVersion::EIGHTH).is_ok(),
+            decides_projects: proposal.team
+                && link.main_office().is_none()
+                && self.engine.require_format(FormatVersion::NINTH).is_ok(),
             ..Terms::default()
         };
-        let agreement = self.check_terms(&terms, proposal.without_names).await?;
+        let mut agreement = self.check_terms(&terms, proposal.without_names).await?;
+        agreement.role = link.role().or(terms.decides_projects.then_some(OfficeRole::Invited));
         let mut shared = self.preview_terms(peer, &agreement).await?;
         terms.memories = shared.outbound.iter().map(|planned| planned.memories).sum();
         terms.turns = shared.outbound.iter().map(|planned| planned.turns).sum();
@@ -146,10 +167,12 @@ impl Site {
         if proposal.team {
             terms.access = access_of(&agreed);
         }
+        // A branch fetches the others.
+        listed.retain(|name| pattern_of(name).is_ok_and(|pattern| !is_covered_by_another(&patterns, &pattern)));
         for name in listed.into_iter().filter(|name| crosses(&agreed, name)) {
             terms.projects.push(Project {
                 name: name.clone(),
-                description: list.description(name).to_owned(),
+                description: projects.list().description(name).to_owned(),
                 is_read_only: false,
             });
         }
@@ -292,7 +315,7 @@ impl Site {
         let Some(mut terms) = self.current_terms(&invitation).await else {
             return Ok(offer);
         };
-        let agreement = self.check_terms(&terms, accept.without_names).await?;
+        let agreement = self.check_offer(&offer.peer, &terms, accept).await?;
         let mut shared = self.preview_terms(&offer.peer, &agreement).await?;
         let agreed = self.under_terms(&offer.peer, &agreement);
         if terms.can_be_asked {
@@ -314,7 +337,7 @@ impl Site {
         shared.warnings.extend(listing.warnings);
         shared
             .warnings
-            .extend(missing_entries(&terms.tenant, &listing.list, &agreed, &terms.aliases));
+            .extend(missing_entries(&terms.tenant, &listing.list, &agreed));
         offer.added_projects = listing.added;
         offer.kept_projects = listing.kept;
         offer.shared = Some(shared);
@@ -322,12 +345,44 @@ impl Site {
         Ok(offer)
     }
 
-    pub(super) async fn check_terms(&self, terms: &Terms, without_names: bool) -> Result<Agreement, CallError> {
+    /// Checks an invitation's terms, and decides whether this site becomes the inviter's branch.
+    pub(super) async fn check_offer(&self, peer: &str, terms: &Terms, accept: &Accept) -> Result<Agreement, CallError> {
+        let mut agreement = self.check_terms(terms, accept.without_names).await?;
+        let directory = self.directory();
+        let link = directory.sharing(&agreement.tenant, peer);
+        agreement.role = link.role().filter(|_| directory.sites.peer(peer).is_some());
+        if accept.without_projects {
+            agreement.role.take_if(|role| *role == OfficeRole::Main);
+        } else if terms.decides_projects {
+            let warning = match link.main_office().filter(|main| *main != peer) {
+                Some(main) => {
+                    format!("this site follows the projects of {main}, so later changes at {peer} do not apply here")
+                }
+                None if self.engine.require_format(FormatVersion::NINTH).is_err() => {
+                    format!(
+                        "later changes to projects at {peer} apply here only if you accept again with data format 9"
+                    )
+                }
+                None => {
+                    agreement.role = Some(OfficeRole::Main);
+                    format!(
+                        "{peer} will decide the names, descriptions, and read-only and finished states of the projects that cross"
+                    )
+                }
+            };
+            agreement.warnings.push(warning);
+        }
+        Ok(agreement)
+    }
+
+    async fn check_terms(&self, terms: &Terms, without_names: bool) -> Result<Agreement, CallError> {
         self.engine.require_format(FormatVersion::SEVENTH)?;
-        if !(1..=Policy::VALUES_MAX / 2).contains(&(terms.rules.len() + terms.further_rules.len())) {
+        if !(1..=PATTERNS_MAX).contains(&(terms.rules.len() + terms.further_rules.len())) {
             return Err(CallError::invalid(
                 "patterns",
-                format!("an invitation's terms have 1 to {} patterns", Policy::VALUES_MAX / 2),
+                format!(
+                    "an invitation's terms have 1 to {PATTERNS_MAX} patterns; list many projects below a prefix such as 'clients/*'"
+                ),
             ));
         }
         let mut rules = Rules::new();
@@ -366,6 +421,7 @@ impl Site {
             rules,
             without_names,
             warnings,
+            role: None,
         })
     }
 
@@ -393,26 +449,24 @@ impl Site {
         })
         .await
     }
-
-    pub(super) async fn repositories(&self, tenant: &TenantId) -> Result<Repositories, CallError> {
-        let tenant = self.directory().policies.get(tenant).cloned().unwrap_or_default();
-        Ok(Repositories::of(&Policies {
-            tenant,
-            cluster: self.cluster_policy().await?,
-        }))
-    }
 }
 
-pub(super) fn path_of(entry: &str) -> &str {
-    entry.strip_suffix("/*").unwrap_or(entry)
+fn is_covered_by_another(patterns: &BTreeSet<Pattern>, pattern: &Pattern) -> bool {
+    let text = pattern.to_string();
+    !pattern.is_project_name() && Pattern::covering(&text).any(|other| other != *pattern && patterns.contains(&other))
 }
 
-/// Whether the rules let an entry of a list cross in any direction.
-pub(super) fn crosses(sharing: &Sharing, entry: &str) -> bool {
+/// Whether the stored rules cover an entry of a list in any direction, even if it is restricted.
+pub(super) fn covers(sharing: &Sharing, entry: &str) -> bool {
     let share = Pattern::of_any_project(entry)
         .ok()
         .and_then(|pattern| sharing.covering(&pattern));
-    share.is_some_and(|share| share.send || share.receive) && !sharing.excludes(path_of(entry))
+    share.is_some_and(|share| share.send || share.receive)
+}
+
+/// Whether an entry of a list crosses in any direction.
+pub(super) fn crosses(sharing: &Sharing, entry: &str) -> bool {
+    covers(sharing, entry) && !sharing.excludes(path_of(entry))
 }
 
 fn pattern_of(name: &str) -> Result<Pattern, CallError> {
@@ -426,12 +480,12 @@ fn pattern_of(name: &str) -> Result<Pattern, CallError> {
 }
 
 /// A name from a peer as one word of a shell command.
-fn quoted(name: impl ToString) -> String {
+pub(super) fn quoted(name: impl ToString) -> String {
     format!("'{}'", name.to_string().replace('\'', r"'\''"))
 }
 
 /// The commands that give this site's people the projects that accepting does not list.
-fn missing_entries(tenant: &str, list: &Repositories, agreed: &Sharing, aliases: &[String]) -> Vec<String> {
+fn missing_entries(tenant: &str, list: &List, agreed: &Sharing) -> Vec<String> {
     let mut warnings = Vec::new();
     let names = agreed
         .rules()
@@ -444,17 +498,6 @@ fn missing_entries(tenant: &str, list: &Repositories, agreed: &Sharing, aliases:
             "what people here write in some of these stays personal; run `waggle project add {} --tenant-id {tenant}`",
             Vec::from_iter(unlisted.iter().map(quoted)).join(" ")
         ));
-    }
-    for (new, old) in aliases.iter().filter_map(|alias| alias.split_once('=')) {
-        if let (Ok(new), Ok(old)) = (pattern_of(new), pattern_of(old))
-            && name_key(list.resolve(&new.to_string())) != old.to_string()
-        {
-            warnings.push(format!(
-                "the other site has renamed a repository; run `waggle project rename {} {} --tenant-id {tenant}`",
-                quoted(old),
-                quoted(new)
-            ));
-        }
     }
     warnings
 }

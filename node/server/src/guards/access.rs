@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use waggle_domain::base::owner::{PERSONAL, is_end_user, person_of};
 use waggle_domain::base::scope::{name_key, namespace_of};
-use waggle_domain::governance::members::{Access, Denial, Member, Standings};
+use waggle_domain::governance::members::{Access, Member};
 use waggle_domain::governance::permissions::{Permissions, Right};
+use waggle_domain::governance::projects::{Denial, Standings};
 use waggle_domain::governance::repositories::{ALL, THIS_SITE};
 
 use crate::call::Call;
@@ -33,7 +34,29 @@ impl WriteAccess {
     }
 
     pub(crate) fn has_members(&self) -> bool {
-        self.standings().is_some()
+        self.standings().is_some_and(|all| !all.projects().entries().is_empty())
+    }
+
+    /// Refuses new text in a finished project. Earlier gateways turn a code that they do not know into status 500.
+    pub(crate) fn require_unfinished(&self, project: &str) -> Result<(), CallError> {
+        let Some(projects) = self
+            .standings()
+            .map(Standings::projects)
+            .filter(|all| all.is_finished(project))
+        else {
+            return Ok(());
+        };
+        let name = projects.shown(project);
+        let what = match projects.finished_by(project) {
+            Some(site) => format!(
+                "{site} has finished or restricted the project {name:?}, so nothing was stored; ask an administrator there"
+            ),
+            None => format!("the project {name:?} is finished, so nothing was stored; an administrator can resume it"),
+        };
+        Err(CallError::rejected(
+            NOT_A_MEMBER,
+            what + ". Store this in another project only if the user names one",
+        ))
     }
 
     /// Whether the caller must not learn that an item of this project exists. One who may be a member is told to retry instead.
@@ -60,9 +83,10 @@ impl WriteAccess {
             .map_err(|denial| refusal(view, project, denial))
     }
 
-    /// Refuses new text that would reach more readers than its writer can have meant.
+    /// Refuses new text for a finished project, or that would reach more readers than its writer can have meant.
     pub(crate) async fn require_intended(&self, call: &Call, project: &str) -> Result<(), CallError> {
         let Some(view) = &self.0 else { return Ok(()) };
+        self.require_unfinished(project)?;
         let key = name_key(project);
         if key == ALL || (key.is_empty() && call.is_for_team) {
             return Ok(());
@@ -73,11 +97,11 @@ impl WriteAccess {
         }
         let has_own_readers = is_end_user(&key) || person_of(&key).is_some();
         let is_service = call.rights.viewer.person.is_none();
-        let Some(standings) = self.standings() else {
+        let Some(standings) = self.standings().filter(|_| is_service && !has_own_readers) else {
             return Ok(());
         };
         let is_insider = standings.is_insider();
-        if has_own_readers || !is_service || is_insider == Ok(false) || is_known(call, standings, key).await? {
+        if is_insider == Ok(false) || is_known(call, standings, key).await? {
             return Ok(());
         }
         is_insider.map_err(|doubt| refusal(view, project, doubt))?;
@@ -89,7 +113,7 @@ impl WriteAccess {
     /// Refuses a link between projects that different people read.
     pub(crate) fn require_same_readers(&self, one: &str, other: &str) -> Result<(), CallError> {
         match self.standings() {
-            Some(all) if !all.projects().have_same_readers(all.list(), one, other) => Err(CallError::invalid(
+            Some(all) if !all.projects().have_same_readers(one, other) => Err(CallError::invalid(
                 "project",
                 "memories of projects with different members cannot be linked; move one of them first",
             )),
@@ -102,32 +126,31 @@ impl WriteAccess {
         if person_of(&name_key(to)).is_some() {
             return false;
         }
-        let is_narrower =
-            |all: &Standings| all.is_restricted(from) && !all.projects().have_same_readers(all.list(), from, to);
+        let is_narrower = |all: &Standings| all.is_restricted(from) && !all.projects().have_same_readers(from, to);
         person_of(&name_key(from)).is_some() || self.standings().is_some_and(is_narrower)
     }
 }
 
 /// Whether a name is no slip: it is listed or has members, or where every name counts as listed, it is in use.
 async fn is_known(call: &Call, standings: &Standings, key: String) -> Result<bool, CallError> {
-    let list = standings.list();
+    let list = standings.projects().list();
     if key.is_empty() || key == THIS_SITE {
         return Ok(false);
     }
-    if standings.projects().narrowest(list, &key).is_some() {
+    if standings.projects().narrowest(&key).is_some() || list.has_entry(&key) {
         return Ok(true);
     }
-    match &list.shared {
-        Some(shared) if shared.iter().any(|entry| name_key(entry) == key) => Ok(true),
-        Some(shared) if shared.iter().all(|entry| entry != "*") => Ok(list.admits(&key)),
-        _ => call.read_few(move |_, rows| Ok(rows.project(&key).is_some())).await,
+    if list.exists() && !list.has_entry("*") {
+        return Ok(list.admits(&key));
     }
+    call.read_few(move |_, rows| Ok(rows.project(&key).is_some())).await
 }
 
 fn refusal(view: &Permissions, project: &str, denial: Denial) -> CallError {
     let standings = view.standings();
+    let name = standings.map_or(project, |all| all.projects().shown(project));
     let unknown = |why: &str| {
-        let what = format!("a write to {project:?} depends on membership, which cannot be checked now: {why}");
+        let what = format!("a write to {name:?} depends on membership, which cannot be checked now: {why}");
         CallError::unavailable(what, UNKNOWN_RETRY_AFTER)
     };
     match denial {
@@ -152,16 +175,22 @@ fn refusal(view: &Permissions, project: &str, denial: Denial) -> CallError {
             "a call for an end user can change only that user's memory",
         ),
         Denial::Owner => CallError::rejected("authorization_failed", "only its owner can write to a personal project"),
-        Denial::NotAMember => match standings.and_then(|all| all.projects().narrowest(all.list(), project)) {
+        Denial::NotAMember => match standings.and_then(|all| all.projects().narrowest(project)) {
             Some(entry) if entry.access == Access::ReadOnly => {
-                let what = format!("everybody reads the project {project:?}, but only its members change it");
+                let mut what = format!("everybody reads the project {name:?}, but only its members change it");
+                if let Some(site) = standings.and_then(|all| all.projects().read_only_by(project)) {
+                    what += &format!(", as {site} has decided");
+                }
+                if entry.members.is_empty() {
+                    what += "; it has none at this site, so ask an administrator";
+                }
                 let named = entry.members.iter().take(NAMED_MAX).map(Member::to_string);
                 CallError::rejected(NOT_A_MEMBER, what).naming(named.collect())
             }
             _ => CallError::rejected(
                 NOT_A_MEMBER,
                 format!(
-                    "you are no member of the project {project:?}, so nothing was changed; an administrator can add you. Do \
+                    "you are no member of the project {name:?}, so nothing was changed; an administrator can add you. Do \
                      not store this in another shared project instead"
                 ),
             ),
@@ -172,7 +201,7 @@ fn refusal(view: &Permissions, project: &str, denial: Denial) -> CallError {
         Denial::Recorded => CallError::rejected(
             NOT_A_MEMBER,
             format!(
-                "only members read the project {project:?}, and this conversation is recorded elsewhere; ask from a chat \
+                "only members read the project {name:?}, and this conversation is recorded elsewhere; ask from a chat \
                  app, or outside this repository"
             ),
         ),

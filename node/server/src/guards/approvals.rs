@@ -31,7 +31,7 @@ pub(crate) async fn refuse_if_held(call: &Call, field: &str, project: &str) -> R
 /// and fingerprints have been derived from its text.
 pub(crate) async fn check_rules(call: &Call, id: u64) -> Result<(), CallError> {
     call.read(move |engine, rows| {
-        let (policies, approvals) = (rows.policies(), rows.approvals());
+        let (policies, approvals) = (rows.settings(), rows.approvals());
         let Some((approval, held)) = approvals.find(id).zip(rows.held(id)) else {
             return Ok(());
         };

@@ -54,7 +54,7 @@ fn report(
 }
 
 async fn cap_of(call: &Call, namespace: &str) -> Result<u64, CallError> {
-    let policies = call.read_few(|_, rows| Ok(rows.policies())).await?;
+    let policies = call.read_few(|_, rows| Ok(rows.settings())).await?;
     Ok(settings::CAP.get(&policies, namespace))
 }
 

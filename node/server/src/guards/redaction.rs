@@ -56,7 +56,7 @@ pub(crate) fn report(response: &mut dyn Any, masked: usize) {
 /// The tenant's policies, including every change that was acknowledged before this call.
 pub(crate) async fn policies(call: &Call) -> Result<Policies, CallError> {
     catch_up(call).await?;
-    call.read_few(|_, rows| Ok(rows.policies())).await
+    call.read_few(|_, rows| Ok(rows.settings())).await
 }
 
 /// A new leader may not have applied the last policy of its predecessor. Waits for that, once per term.
@@ -131,7 +131,7 @@ pub(crate) fn with_pass<T>(engine: &Engine, policies: &Policies, work: impl FnOn
 
 /// Moves the records of a peer's batch that would be masked or refused here to its quarantine, which keeps no text. Blocks.
 pub(crate) fn screen(engine: &Engine, rows: TenantRows<'_>, mut batch: Batch) -> Batch {
-    let policies = rows.policies();
+    let policies = rows.settings();
     if policies.has_section(SECTION) {
         with_pass(engine, &policies, |pass| {
             for shipped in std::mem::take(&mut batch.records) {

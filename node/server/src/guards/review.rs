@@ -78,7 +78,7 @@ async fn has_approvals(call: &Call) -> Result<bool, CallError> {
     Ok(call.engine.placement.load().may_use(FormatVersion::FOURTH)
         && call
             .with_access(ReadAccess::WholeTenant)
-            .read_few(|_, rows| Ok(rows.policies().has_section(SECTION)))
+            .read_few(|_, rows| Ok(rows.settings().has_section(SECTION)))
             .await?)
 }
 
@@ -126,7 +126,7 @@ pub(crate) async fn check_clear(call: &Call, target: ClearTarget) -> Result<(), 
             ClearTarget::Project(project) => (Some(project), None),
             ClearTarget::Session { project, session } => (project.as_ref(), Some(session)),
         };
-        let (policies, is_chosen) = (rows.policies(), |id: &String| session.is_none_or(|session| session == id));
+        let (policies, is_chosen) = (rows.settings(), |id: &String| session.is_none_or(|session| session == id));
         let mut keys = project.map_or_else(|| rows.project_keys("", usize::MAX), |name| vec![name_key(name)]);
         keys.retain(|key| person_of(key).is_none() && holds(&policies, &namespace_of(key)));
         keys.retain(|key| session.is_none_or(|session| rows.session(key, session).is_some()));

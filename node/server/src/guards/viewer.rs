@@ -49,14 +49,11 @@ pub(crate) async fn authorize(call: &Call, command: &Command) -> Result<(), Call
         // It connects nothing, so its items may be of personal and other projects.
         (Command::Forget(_), Permission::Items(items)) => {
             for item in items {
-                authorize_items(call, vec![item], false).await?;
+                authorize_items(call, vec![item], command).await?;
             }
             Ok(())
         }
-        (_, Permission::Items(items)) => {
-            let joins = matches!(command, Command::StoreLink(_) | Command::Canonicalize(_));
-            authorize_items(call, items, joins).await
-        }
+        (_, Permission::Items(items)) => authorize_items(call, items, command).await,
         // Upkeep, or decisions on writes that were checked.
         (_, Permission::Unrestricted) => Ok(()),
     }
@@ -108,8 +105,10 @@ fn keys_of(rows: TenantRows<'_>, items: &[Stored]) -> (BTreeSet<String>, bool) {
     )
 }
 
-/// `joins` says that the command links or merges the items.
-async fn authorize_items(call: &Call, items: Vec<Stored>, joins: bool) -> Result<(), CallError> {
+async fn authorize_items(call: &Call, items: Vec<Stored>, command: &Command) -> Result<(), CallError> {
+    let joins = matches!(command, Command::StoreLink(_) | Command::Canonicalize(_));
+    let rewords = matches!(command, Command::UpdateMemory(update)
+        if update.label.is_some() || update.content.is_some() || update.metadata.is_some());
     let all = call.with_access(ReadAccess::WholeTenant);
     let find = |items: Vec<Stored>| all.read_few(move |_, rows| Ok(keys_of(rows, &items)));
     let (mut keys, is_complete) = find(items.clone()).await?;
@@ -129,6 +128,9 @@ async fn authorize_items(call: &Call, items: Vec<Stored>, joins: bool) -> Result
     }
     for key in &keys {
         access.require(key)?;
+        if rewords {
+            access.require_unfinished(key)?;
+        }
     }
     if let Some(first) = keys.first().filter(|_| joins) {
         for other in keys.iter().skip(1) {

@@ -108,7 +108,7 @@ pub(crate) fn tenants(engine: &Engine, shard: ShardId) -> Result<Vec<TenantId>, 
 fn when(rows: TenantRows<'_>, topic: Topic) -> Due {
     let has_work = match topic {
         _ if rows.state().counters.turns == 0 => false,
-        Topic::Ageing => rows.policies().has_section(settings::SECTION),
+        Topic::Ageing => rows.settings().has_section(settings::SECTION),
         _ => rows.unindexed_turns() > 0 || !due_queues(rows, &[Queue::Compress], Millis(i64::MAX)).is_empty(),
     };
     if has_work { Due::Now } else { Due::Never }
@@ -164,7 +164,7 @@ async fn run(
 ) -> Result<SweepReport, CallError> {
     let call = call.with_access(ReadAccess::Upkeep);
     let (policies, unindexed) = call
-        .read(|_, rows| Ok((rows.policies(), rows.unindexed_turns())))
+        .read(|_, rows| Ok((rows.settings(), rows.unindexed_turns())))
         .await?;
     let mut sweep = Sweep {
         report: SweepReport {
@@ -195,7 +195,7 @@ async fn run(
 
 /// The queues that have a due entry, with namespace and cutoff. Costs one seek for each queue of each namespace.
 fn due_queues(rows: TenantRows<'_>, queues: &[Queue], now: Millis) -> Vec<(Queue, String, Millis)> {
-    let (policies, totals) = (rows.policies(), rows.transcript_totals());
+    let (policies, totals) = (rows.settings(), rows.transcript_totals());
     let mut due = Vec::new();
     for queue in queues {
         for (namespace, _) in &totals {
@@ -278,7 +278,7 @@ impl Sweep {
             let page = self.call.read(move |engine, rows| {
                 Ok(expired_after(
                     rows,
-                    &rows.policies(),
+                    &rows.settings(),
                     now.unwrap_or_else(|| engine.now(rows)),
                     after,
                 ))

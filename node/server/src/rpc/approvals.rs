@@ -17,6 +17,7 @@ use waggle_proto::wire::{ApprovalsReply, ApprovalsRequest, CallContext, DecideAp
 use crate::call::{Call, ReadAccess};
 use crate::engine::Engine;
 use crate::error::CallError;
+use crate::guards::access::WriteAccess;
 use crate::guards::redaction::{self, Redactable, Target};
 
 /// Of one held write in a list.
@@ -51,7 +52,7 @@ async fn decide(engine: &Arc<Engine>, mut request: DecideApprovalRequest) -> Res
     let call = Call::new(engine, request.context.take())?.without_request();
     call.linearize().await?;
     let id = request.id;
-    let (policies, approvals) = call.read(|_, rows| Ok((rows.policies(), rows.approvals()))).await?;
+    let (policies, approvals) = call.read(|_, rows| Ok((rows.settings(), rows.approvals()))).await?;
     let namespace = approvals.find(id).map(|approval| approval.namespace.clone());
     let namespace = namespace.ok_or_else(|| CallError::rejected("not_found", format!("no approval '{id}'")))?;
     let (request, _) = redaction::redact(&call, policies, vec![namespace], request).await?;
@@ -71,6 +72,9 @@ async fn decide(engine: &Arc<Engine>, mut request: DecideApprovalRequest) -> Res
         {
             let why = "a write cannot be approved by its requester, under any credential; ask another administrator";
             return Err(CallError::invalid("id", why));
+        }
+        if let Some(scope) = held.as_ref().and_then(|held| held.command.scope()) {
+            WriteAccess::of(&call).await?.require_unfinished(&scope.project)?;
         }
         call.propose(command).await?;
         // An approver need not be among those who write to a read-only project.

@@ -141,7 +141,7 @@ pub(super) fn sentence_entries(engine: &Engine, rows: TenantRows<'_>, memory: &M
         return Vec::new();
     };
     // Its turn may be older than a redaction rule.
-    let is_clean = with_pass(engine, &rows.policies(), |pass| {
+    let is_clean = with_pass(engine, &rows.settings(), |pass| {
         pass.text(&memory.namespace, "content", &mut sentence).is_ok() && pass.masked() == 0
     });
     let mut facts = LineFacts::default();

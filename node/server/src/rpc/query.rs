@@ -9,7 +9,7 @@ use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::owner::{PersonId, is_end_user, person_of};
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
-use waggle_domain::governance::repositories::{Repositories, personal_project};
+use waggle_domain::governance::repositories::personal_project;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::query_request::Mode;
 use waggle_proto::wire::{self, QueryReply, QueryRequest};
@@ -200,7 +200,7 @@ fn earlier_work(rows: TenantRows<'_>, person: &PersonId, key: &str) -> Option<St
     if key.is_empty() || person_of(key).is_some() || is_end_user(key) {
         return None;
     }
-    let names = [vec![key.to_owned()], Repositories::of(&rows.policies()).names_of(key)].concat();
+    let names = [vec![key.to_owned()], rows.project_settings().list().names_of(key)].concat();
     let spellings = names
         .iter()
         .flat_map(|name| [name, name.rsplit('/').next().unwrap_or(name)]);

@@ -49,7 +49,7 @@ impl QuotaService for QuotaCalls {
 }
 
 fn report(rows: TenantRows<'_>) -> QuotasReply {
-    let (policy, subjects) = (rows.policy(), usage::subjects(rows));
+    let (policy, subjects) = (rows.settings().tenant, usage::subjects(rows));
     let mut reply = QuotasReply {
         omitted: subjects.len().saturating_sub(SUBJECTS_MAX) as u64,
         ..QuotasReply::default()

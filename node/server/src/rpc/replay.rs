@@ -50,7 +50,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ReplayRequest) -> Resu
     let (depth, shard) = (request.depth.unwrap_or(u32::MAX), call.shard);
     call.linearize().await?;
     call.read(move |engine, rows| {
-        let policies = rows.policies();
+        let policies = rows.settings();
         // A merged id leads to what took it in.
         let start = rows.follow(start);
         let (mut walk, cap) = if let Some(memory) = rows.memory(start) {

@@ -6,9 +6,7 @@ use std::sync::Arc;
 
 use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
-use waggle_domain::governance::members::Projects;
 use waggle_domain::governance::permissions::{Permissions, Right};
-use waggle_domain::governance::repositories::{Repositories, is_shared_name};
 use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::graph::transcript::{Project, Session};
 use waggle_domain::state::tables::typed::TenantRows;
@@ -25,7 +23,7 @@ use crate::guards::access::WriteAccess;
 /// Most projects, agents and sessions of one answer, each: the most recently used. A caller who pages gets further names.
 const LISTED_MAX: usize = 1_000;
 /// Most projects and agents that are looked at, and most sessions. Without lookups, the latter are the first by name.
-const NAMES_LOOKED_AT_MAX: usize = 100_000;
+pub(super) const NAMES_LOOKED_AT_MAX: usize = 100_000;
 const SESSIONS_LOOKED_AT_MAX: usize = 20_000;
 /// How far ahead a client's clock may be.
 const CLOCK_SKEW: i64 = 5 * 60 * Millis::SECOND;
@@ -56,7 +54,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, mut request: ListScopesRequest)
         // The rows are filtered only where something is hidden, which a read-only project is not.
         let view = call.current_view().await?;
         return call
-            .read(move |_, rows| Ok(directory(rows, view.as_ref(), request.for_write)))
+            .read(move |_, rows| Ok(super::directory::of(rows, view.as_ref(), &request)))
             .await;
     }
     let shard = call.shard;
@@ -209,51 +207,8 @@ fn listed(
         sessions,
         namespaces,
         truncated,
-        writers: Vec::new(),
-    })
-}
-
-/// The entries of the tenant's list in its order, and then the other shared projects, the last used first.
-fn directory(rows: TenantRows<'_>, view: Option<&Permissions>, for_write: bool) -> ListScopesReply {
-    let list = Repositories::of(&rows.policies());
-    let right = if for_write { Right::Write } else { Right::Read };
-    let mut projects = Vec::new();
-    let mut entries = list.shared.clone().unwrap_or_default();
-    // A project with members is there before its first note, also where no list names it.
-    for (_, entry) in Projects::of(&rows.policy()).entries() {
-        let name = list.resolve(&entry.name);
-        entries.extend(list.admits(name).then(|| name.to_owned()));
-    }
-    for entry in &entries {
-        if rows.permissions().is_none_or(|view| view.allows_project(right, entry)) {
-            projects.push(rows.project(entry).map_or_else(
-                || ProjectInfo {
-                    name: entry.clone(),
-                    ..ProjectInfo::default()
-                },
-                project_info,
-            ));
-        }
-    }
-    if !for_write {
-        let mut stored = rows.projects(NAMES_LOOKED_AT_MAX);
-        stored.retain(|project| project.counters.memories() + project.counters.turns > 0);
-        stored.sort_by_key(|project| Reverse(project.last_used_at));
-        projects.extend(stored.into_iter().map(project_info));
-    }
-    let mut seen = BTreeSet::new();
-    projects.retain(|project| is_shared_name(&project.name) && seen.insert(name_key(&project.name)));
-    let truncated = projects.len() > LISTED_MAX;
-    projects.truncate(LISTED_MAX);
-    for project in &mut projects {
-        project.description = list.description(&project.name).to_owned();
-        project.is_read_only = view.is_some_and(|view| !view.allows_project(Right::Write, &project.name));
-    }
-    ListScopesReply {
-        projects,
-        truncated,
         ..ListScopesReply::default()
-    }
+    })
 }
 
 pub(super) fn project_info(project: Project) -> ProjectInfo {

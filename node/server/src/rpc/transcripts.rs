@@ -54,7 +54,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TranscriptsRequest) ->
         Action::Sweep(options) if options.dry_run => {
             let due = call.read(|engine, rows| {
                 let (mut budget, mut report) = (DUE_COUNT_MAX, SweepReport::default());
-                count_due(rows, &rows.policies(), engine.now(rows), &mut budget, &mut report);
+                count_due(rows, &rows.settings(), engine.now(rows), &mut budget, &mut report);
                 Ok(report)
             });
             reply.sweep = Some(due.await?);
@@ -287,7 +287,7 @@ fn list(rows: TenantRows<'_>, filter: &List) -> Result<TranscriptsReply, CallErr
 }
 
 fn stats(rows: TenantRows<'_>, project: &str) -> TranscriptStats {
-    let (policies, namespace) = (rows.policies(), namespace_of(project));
+    let (policies, namespace) = (rows.settings(), namespace_of(project));
     let namespaces = rows
         .transcript_totals()
         .into_iter()

@@ -1,9 +1,11 @@
 //! Reads many known keys with one iterator for each kind. Neighbouring keys then cost a step instead of a lookup.
 
 use std::cell::Cell;
+use std::sync::Arc;
 
 use rocksdb::DBRawIterator;
 use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::governance::projects::PolicyView;
 use waggle_domain::state::tables::{Key, ReadTables, Row};
 
 use super::{ShardView, read_options, row_of};
@@ -65,6 +67,10 @@ impl ReadTables for Prefetched<'_> {
 
     fn scan_back(&self, from: &Key, to: &Key, limit: usize) -> Vec<(Key, Row)> {
         self.view.scan_back(from, to, limit)
+    }
+
+    fn policy_view(&self, key: &Key) -> Arc<PolicyView> {
+        self.view.policy_view(key)
     }
 }
 

@@ -13,7 +13,7 @@ use crate::options::{Identity, Start, StoreOptions};
 
 const SHARD: ShardId = ShardId(3);
 
-fn fresh(directory: &tempfile::TempDir) -> std::sync::Arc<Database> {
+fn fresh(directory: &tempfile::TempDir) -> Arc<Database> {
     let identity = Identity {
         cluster: ClusterId([1; 16]),
         node: NodeId(1),

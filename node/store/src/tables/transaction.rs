@@ -2,11 +2,12 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap};
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use rocksdb::WriteBatch;
 use waggle_domain::cluster::meta::ShardId;
-use waggle_domain::state::tables::{Area, Key, ReadTables, Row, Tables};
+use waggle_domain::governance::projects::PolicyView;
+use waggle_domain::state::tables::{Area, Key, ReadTables, Row, ShardKey, Tables, decode_policies};
 use waggle_proto::log::{RowKind, encode_row};
 
 use super::{Direction, StoredRows, kept};
@@ -191,6 +192,15 @@ impl ReadTables for ShardTransaction<'_> {
             &self.fault,
             self.stored.scan(&self.written, from, to, limit, Direction::Down),
         )
+    }
+
+    fn policy_view(&self, key: &Key) -> Arc<PolicyView> {
+        let is_written =
+            |key: &Key| self.written.hides(key) || self.written.rows.contains_key(&encode_key(self.stored.shard, key));
+        if is_written(key) || is_written(&Key::Shard(ShardKey::ClusterPolicy)) {
+            return decode_policies(self, key);
+        }
+        kept(&self.fault, self.stored.policy_view(key))
     }
 }
 

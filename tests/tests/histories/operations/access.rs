@@ -1,4 +1,4 @@
-//! Members and renames, by the commands that an administrator types.
+//! The members of projects, by the commands that an administrator types.
 
 use std::collections::BTreeSet;
 
@@ -35,17 +35,56 @@ fn run(history: &mut History, verb: &str, scope: &'static str, options: &str) ->
     Ok(())
 }
 
+/// Notes a new rule. A repository with a rule of its own loses what its pattern loses, and gains nothing unless it inherits.
+fn note(history: &mut History, scope: &'static str, new: Rule) {
+    let model = &mut history.model;
+    let old = model.rule(PATTERN);
+    if scope == PATTERN
+        && let Some(own) = model.rules.get_mut(REPOSITORY)
+    {
+        if new.access != Access::Open {
+            own.members = &own.members - &(&old.members - &new.members);
+        }
+        if model.inherits {
+            own.members.extend(&new.members - &old.members);
+        }
+        if own.access == old.access {
+            own.access = own.access.max(new.access);
+        }
+        model.inherits &= new.access != Access::Open;
+    }
+    model.rules.insert(scope, new);
+    // An open rule matters only as an exception to a pattern.
+    let has_pattern = model.rule(PATTERN).access != Access::Open;
+    model
+        .rules
+        .retain(|scope, rule| rule.access != Access::Open || (*scope == REPOSITORY && has_pattern));
+    if history.renamed.contains_key(REPOSITORY) {
+        copy_pattern(history);
+    }
+}
+
+/// With a guest or a name outside its pattern, the repository has a copy of the pattern's rule.
+pub(super) fn copy_pattern(history: &mut History) {
+    let model = &mut history.model;
+    if !model.rules.contains_key(REPOSITORY) && model.rules.contains_key(PATTERN) {
+        model.rules.insert(REPOSITORY, model.rule(PATTERN));
+        model.inherits = true;
+    }
+}
+
 pub(super) fn apply(history: &mut History, scope: &'static str, rule: Rule) -> Result<()> {
     let members = Vec::from_iter(rule.members.iter().copied()).join(",");
     match rule.access {
         Access::Open => run(history, "open", scope, "")?,
-        Access::ReadOnly => run(history, "add", scope, &format!("--members {members} --everybody-reads"))?,
-        Access::Restricted => run(history, "add", scope, &format!("--members {members}"))?,
+        Access::ReadOnly => run(history, "add", scope, &format!("--members={members} --everybody-reads"))?,
+        Access::Restricted => run(history, "add", scope, &format!("--members={members}"))?,
     }
-    if scope == REPOSITORY {
-        history.model.guests.clear();
+    if rule.access != Access::Open {
+        history.model.closed.remove(scope);
     }
-    history.model.rules.insert(scope, rule);
+    history.model.inherits &= scope != REPOSITORY;
+    note(history, scope, rule);
     Ok(())
 }
 
@@ -53,6 +92,7 @@ pub(super) fn restrict(history: &mut History, step: &Step) -> Result<()> {
     let scope = scope_of(step);
     // The copies at another site would stay there, which the command says.
     applies_if(!(history.has_second_site() && CROSSING.contains(&scope) && step.has("restricted")))?;
+    applies_if(history.is_agreed_at_once(scope))?;
     let mut members = BTreeSet::from([step.who, member_of(step)]);
     members.remove(REMOTE);
     let access = if step.has("restricted") {
@@ -63,51 +103,44 @@ pub(super) fn restrict(history: &mut History, step: &Step) -> Result<()> {
     apply(history, scope, Rule { access, members })
 }
 
+fn change_members(history: &mut History, scope: &'static str, option: &str, rule: Rule) -> Result<()> {
+    run(history, "members", scope, option)?;
+    if scope == REPOSITORY {
+        copy_pattern(history);
+    }
+    note(history, scope, rule);
+    Ok(())
+}
+
 pub(super) fn add_member(history: &mut History, step: &Step) -> Result<()> {
     let (scope, member) = (scope_of(step), member_of(step));
-    let rule = history.model.rule(scope);
-    applies_if(rule.access != Access::Open && !rule.members.contains(member))?;
-    run(history, "members", scope, &format!("--add {member}"))?;
-    match history.model.rules.get_mut(scope) {
-        Some(rule) => rule.members.insert(member),
-        None => history.model.guests.insert(member),
-    };
-    Ok(())
+    let mut rule = history.model.rule(scope);
+    applies_if(rule.access != Access::Open && rule.members.insert(member))?;
+    change_members(history, scope, &format!("--add {member}"), rule)
 }
 
 pub(super) fn remove_member(history: &mut History, step: &Step) -> Result<()> {
     let (scope, member) = (scope_of(step), member_of(step));
-    let rule = history.model.rules.get(scope);
-    applies_if(rule.is_some_and(|rule| rule.members.contains(member) && rule.members.len() > 1))?;
-    run(history, "members", scope, &format!("--remove {member}"))?;
-    history
-        .model
-        .rules
-        .entry(scope)
-        .and_modify(|rule| rule.members.retain(|one| *one != member));
+    let mut rule = history.model.rule(scope);
+    applies_if(rule.members.remove(member))?;
+    change_members(history, scope, &format!("--remove {member}"), rule)
+}
+
+pub(super) fn inherit(history: &mut History, _: &Step) -> Result<()> {
+    let pattern = history.model.rule(PATTERN);
+    let mut rule = history.model.rule(REPOSITORY);
+    applies_if(pattern.access != Access::Open)?;
+    if rule.access == Access::Open {
+        rule.access = pattern.access;
+    }
+    rule.members.extend(pattern.members);
+    change_members(history, REPOSITORY, "--inherit", rule)?;
+    history.model.inherits = true;
     Ok(())
 }
 
 pub(super) fn open(history: &mut History, step: &Step) -> Result<()> {
     let scope = scope_of(step);
-    let model = &history.model;
-    applies_if(model.rule(scope).access != Access::Open && (scope != PATTERN || model.guests.is_empty()))?;
-    let is_exception = scope == REPOSITORY && model.rules.contains_key(PATTERN);
-    let rule = Rule {
-        access: Access::Open,
-        members: BTreeSet::new(),
-    };
-    apply(history, scope, rule)?;
-    if !is_exception {
-        history.model.rules.remove(scope);
-    }
-    Ok(())
-}
-
-/// A new name changes nothing about who reads what.
-pub(super) fn rename(history: &mut History, step: &Step) -> Result<()> {
-    applies_if(!history.renamed.contains(step.project))?;
-    history.command(ADMIN, &format!("project rename {0} new-{0}", step.project))?;
-    history.renamed.insert(step.project);
-    Ok(())
+    applies_if(history.model.rule(scope).access != Access::Open && history.is_agreed_at_once(scope))?;
+    apply(history, scope, Rule::default())
 }

@@ -25,7 +25,7 @@ fn exchange_of(step: u32) -> String {
 
 impl Conversation {
     fn begin(history: &History, step: &Step) -> Result<Self> {
-        applies_if(history.model.writes(step.who, step.project))?;
+        applies_if(history.model.adds_text(step.who, step.project))?;
         Ok(Self {
             step: step.clone(),
             began: history.servers.now(),

@@ -10,7 +10,7 @@ use crate::step::Step;
 /// Where a step's new note goes.
 pub(super) fn home_of(history: &History, step: &Step) -> Result<Home> {
     let home = if step.has("personal") { step.who } else { step.project };
-    applies_if(home != SERVICE && history.model.writes(step.who, home))?;
+    applies_if(home != SERVICE && history.model.adds_text(step.who, home))?;
     Ok(home)
 }
 
@@ -51,7 +51,7 @@ pub(super) fn edit(history: &mut History, step: &Step) -> Result<()> {
 
 pub(super) fn replace(history: &mut History, step: &Step) -> Result<()> {
     let old = history.target(step)?;
-    applies_if(history.model.writes(step.who, old.home))?;
+    applies_if(history.model.adds_text(step.who, old.home))?;
     let new = history.invent('a', Form::Note, old.home, step.who);
     let arguments = json!({"supersedes": [history.id_of(step.who, &old)?]});
     write(history, step, &new, arguments)?;
@@ -83,7 +83,7 @@ fn with_replaced(model: &Model, item: &str) -> Vec<String> {
 
 pub(super) fn relocate(history: &mut History, step: &Step) -> Result<()> {
     let note = history.target(step)?;
-    applies_if(note.home != step.project)?;
+    applies_if(note.home != step.project && !history.model.closed.contains(step.project))?;
     let route = format!("POST /api/graph/nodes/{}/scope", history.id_of(step.who, &note)?);
     let moved = history.call(
         step.who,

@@ -1,11 +1,14 @@
-//! A second site, which shares two projects with their conversations.
+//! A second site, which is a branch of the first and shares two projects with their conversations.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
+use serde_json::json;
+use waggle_tests::company::text;
+use waggle_tests::site::eventually;
 
 use crate::history::{History, applies_if, site_of};
-use crate::model::{ADMIN, CROSSING, Fate, Statement};
+use crate::model::{ADMIN, CROSSING, Fate, PATTERN, Statement};
 use crate::step::Step;
 
 /// The name by which each site knows the other.
@@ -13,15 +16,43 @@ const PEERS: [&str; 2] = ["b", "a"];
 
 impl History {
     pub(crate) fn join_sites(&self) -> Result<()> {
-        let sites = [self.servers.site(0)?, self.servers.site(1)?];
-        self.servers.wait(sites[0].join(&sites[1], None))?;
-        for (site, peer) in sites.iter().zip(PEERS) {
+        let [main, branch] = [self.servers.site(0)?, self.servers.site(1)?];
+        // The invitation shares what is listed.
+        let list =
+            |names: &[&str]| self.administer(0, "PUT /api/admin/team/repositories", &json!({"repositories": names}));
+        list(&CROSSING)?;
+        let invited = self
+            .servers
+            .wait(main.run("invite b --as a --team --turns --tenant-id dev"))?;
+        let accept = format!("accept {} --yes", text(&invited, "/invitation"));
+        self.servers.wait(branch.run(&accept))?;
+        list(&[CROSSING[0], CROSSING[1], PATTERN]).map(drop)
+    }
+
+    /// The model has one set of rules, so it follows no change of which the second site would hear only after an outage.
+    pub(crate) fn is_agreed_at_once(&self, project: &str) -> bool {
+        self.outage.is_none() || !CROSSING.contains(&project)
+    }
+
+    /// A branch asks for its main office's decisions every few seconds.
+    fn await_branch(&self) -> Result<()> {
+        let operators = [self.servers.operator(0)?, self.servers.operator(1)?];
+        self.servers.wait(eventually(async || {
             for project in CROSSING {
-                self.servers
-                    .wait(site.run(&format!("share {peer} {project} --turns --tenant-id dev")))?;
+                let mut states = Vec::new();
+                for operator in &operators {
+                    let found = operator
+                        .get(&format!("/api/admin/projects?tenant_id=dev&name={project}"))
+                        .await?;
+                    states.push(["access", "finished", "shown_name"].map(|field| found["projects"][0][field].clone()));
+                }
+                ensure!(
+                    states[0] == states[1],
+                    "the branch does not follow in {project}: {states:?}"
+                );
             }
-        }
-        Ok(())
+            Ok(())
+        }))
     }
 
     /// Waits until both sites have everything. During an outage, it notes what both have changed.
@@ -31,7 +62,7 @@ impl History {
             for site in [0, 1, 0] {
                 self.servers.wait(self.servers.site(site)?.delivered_to(PEERS[site]))?;
             }
-            return Ok(());
+            return self.await_branch();
         };
         // A move changes no text, so it conflicts with nothing.
         if step.operation.name == "move" {

@@ -90,7 +90,7 @@ fn return_to_source(model: &mut Model, item: &str) {
 }
 
 fn import(history: &mut History, step: &Step, project: Home, folder: Folder) -> Result<()> {
-    applies_if(history.model.writes(step.who, project))?;
+    applies_if(history.model.adds_text(step.who, project))?;
     let path = history.servers.path("wiki");
     if path.exists() {
         fs::remove_dir_all(&path)?;

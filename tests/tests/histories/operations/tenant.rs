@@ -105,7 +105,8 @@ pub(super) fn roll_back(history: &mut History, _: &Step) -> Result<()> {
 
 /// The company goes on in another tenant, whose people are new.
 pub(super) fn change_tenant(history: &mut History, step: &Step) -> Result<()> {
-    applies_if(history.renamed.is_empty() && history.model.guests.is_empty())?;
+    // An export has no settings, so two joined projects would be two again.
+    applies_if(step.has("by-backup") || !history.is_joined)?;
     conversations::finish_all(history)?;
     let tenant = format!("copy-{}", step.number);
     let mut file = None;
@@ -130,9 +131,13 @@ fn enter(history: &mut History, file: Option<String>) -> Result<()> {
     let before = history.model.clone();
     if let Some(file) = &file {
         import(history, ADMIN, file)?;
+        history.renamed.clear();
+        history.model.closed.clear();
     }
     let mut rules = Vec::from_iter(before.rules.clone());
     rules.sort_by_key(|(scope, _)| *scope != PATTERN);
+    history.model.rules.clear();
+    history.model.inherits = false;
     for (scope, rule) in rules {
         access::apply(history, scope, rule)?;
     }

@@ -1,8 +1,10 @@
 //! Reads some key ranges once, for a caller that would seek in them many times. It sees the same rows either way.
 
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 
 use super::TenantRows;
+use crate::governance::projects::PolicyView;
 use crate::state::tables::{Key, ReadTables, Row, ShardKey, TenantKey};
 
 /// A range with more rows is read on demand.
@@ -75,6 +77,10 @@ impl ReadTables for ReadAhead<'_> {
             Some(rows) => rows.iter().rev().take(limit).cloned().collect(),
             None => self.tables.scan_back(from, to, limit),
         }
+    }
+
+    fn policy_view(&self, key: &Key) -> Arc<PolicyView> {
+        self.tables.policy_view(key)
     }
 }
 

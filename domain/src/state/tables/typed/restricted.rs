@@ -8,6 +8,7 @@ mod end_user;
 
 use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use super::{ID_MIN, TenantRows};
 use crate::base::id::{Item, MemoryId, Principal, TurnId};
@@ -16,6 +17,7 @@ use crate::base::scope::Scope;
 use crate::base::time::Millis;
 use crate::governance::approval::Approval;
 use crate::governance::permissions::{Permissions, Right};
+use crate::governance::projects::PolicyView;
 use crate::graph::attributes::Audience;
 use crate::graph::change::{Change, ChangeKind};
 use crate::graph::link::Link;
@@ -347,6 +349,10 @@ impl ReadTables for Restricted<'_> {
 
     fn scan_back(&self, from: &Key, to: &Key, limit: usize) -> Vec<(Key, Row)> {
         self.page(from, to, limit, true)
+    }
+
+    fn policy_view(&self, key: &Key) -> Arc<PolicyView> {
+        self.all.tables.policy_view(key)
     }
 }
 

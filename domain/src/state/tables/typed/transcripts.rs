@@ -6,7 +6,7 @@ use super::{ID_MAX, ID_MIN, TenantRows, cluster_policy};
 use crate::base::id::{ErasedId, MessageId, TurnId};
 use crate::base::removal_flag::RemovalFlag;
 use crate::base::time::Millis;
-use crate::governance::policy::{Policies, Policy};
+use crate::governance::policy::Policies;
 use crate::graph::transcript::storage::{Queue, Queued, Totals, TranscriptKey, TranscriptRow, TurnInfo};
 use crate::graph::transcript::{Message, Session, Turn};
 use crate::state::tables::{Row, TenantKey};
@@ -120,13 +120,8 @@ impl TenantRows<'_> {
 
     /// The installed policies of the tenant and the cluster.
     pub fn policies(&self) -> Policies {
-        self.policies_with(self.policy())
-    }
-
-    /// The same for a caller that has read the tenant's policy already.
-    pub(crate) fn policies_with(&self, tenant: Policy) -> Policies {
         Policies {
-            tenant,
+            tenant: self.policy(),
             cluster: cluster_policy(self.tables),
         }
     }

@@ -1,4 +1,4 @@
-//! Keeps a restore from reopening a project, and from letting a former member back in.
+//! Keeps a restore from reopening a project, from splitting a renamed one, and from letting a former member back in.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,9 @@ use waggle_domain::apply::restore;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::ShardId;
-use waggle_domain::governance::members::Projects;
+use waggle_domain::governance::members::Entries;
+use waggle_domain::governance::policy::Policies;
+use waggle_domain::governance::projects::Projects;
 use waggle_domain::state::tables::typed::{self, TenantRows};
 use waggle_domain::state::tables::{Key, Row, ShardKey, Tables as _, TenantKey};
 
@@ -17,10 +19,10 @@ impl Rebuild {
     pub(super) fn note_projects(&mut self, rows: &[(Key, Row)]) {
         for (key, row) in rows {
             if let (Key::Shard(ShardKey::Policy(tenant)), Row::Policy(policy)) = (key, row)
-                && Projects::are_in(policy)
+                && (Entries::are_in(policy) || Projects::need_format_9(policy))
             {
                 let known = self.later_projects.entry(tenant.clone()).or_default();
-                known.insert(policy.version, Projects::of(policy));
+                known.insert(policy.version, Projects::of_tenant(policy));
             }
         }
     }
@@ -32,7 +34,7 @@ impl Rebuild {
         let stored = self.database.read(ShardId::META, typed::policies)?;
         let mut tenants = BTreeSet::from_iter(self.later_projects.keys().cloned());
         for (tenant, policy) in stored.iter().chain(&self.installed) {
-            tenants.extend(Projects::are_in(policy).then(|| tenant.clone()));
+            tenants.extend(Entries::are_in(policy).then(|| tenant.clone()));
         }
         let mut suspended = Vec::new();
         for tenant in tenants {
@@ -47,26 +49,29 @@ impl Rebuild {
             let installed = self
                 .database
                 .read(shard, |tables| TenantRows::new(tables, &tenant).policy())?;
-            let mut policy = match stored.get(&tenant) {
+            let own = match stored.get(&tenant) {
                 Some(own) if own.version >= installed.version => own.clone(),
                 _ => installed,
             };
-            let mut projects = Projects::of(&policy);
+            let cluster = self.database.read(ShardId::META, typed::cluster_policy)?;
+            let mut policies = Policies { tenant: own, cluster };
+            let mut projects = Projects::of(&policies);
             for later in self
                 .later_projects
                 .get(&tenant)
                 .into_iter()
                 .flat_map(|all| all.values())
             {
-                projects.narrow_to(later);
+                projects.take_from(later);
             }
             if !self.keeps_access {
                 projects.suspend();
             }
-            for (_, entry) in projects.entries().filter(|(_, entry)| entry.is_suspended) {
+            for (_, entry) in projects.entries().iter().filter(|(_, entry)| entry.is_suspended) {
                 suspended.push((tenant.clone(), entry.name.clone()));
             }
-            projects.store(&mut policy);
+            projects.store(&mut policies);
+            let mut policy = policies.tenant;
             policy.version += 1;
             let mut meta = self.database.transaction(ShardId::META);
             meta.put(
@@ -74,8 +79,13 @@ impl Rebuild {
                 Row::Policy(policy.clone()),
             );
             // An earlier release would ignore the members. Each shard takes up the format as it does after an upgrade.
-            if self.placement.format < FormatVersion::EIGHTH {
-                self.placement.format = FormatVersion::EIGHTH;
+            let needed = if Projects::need_format_9(&policy) {
+                FormatVersion::NINTH
+            } else {
+                FormatVersion::EIGHTH
+            };
+            if self.placement.format < needed {
+                self.placement.format = needed;
                 meta.put(Key::Shard(ShardKey::Placement), Row::Placement(self.placement.clone()));
             }
             meta.commit(&self.applied_state)?;

@@ -255,7 +255,7 @@ fn shown(rows: TenantRows<'_>, turn: &Turn) -> Result<curation_reply::Turn, Call
 /// Redaction rules apply too, because the text may be older than they are.
 pub(super) fn for_model(rows: TenantRows<'_>, scope: &Scope, text: &str) -> Result<String, CallError> {
     let mut text = masked(text).trim().to_owned();
-    Pass::for_report(&rows.policies()).text(&namespace_of(&scope.project), "text", &mut text)?;
+    Pass::for_report(&rows.settings()).text(&namespace_of(&scope.project), "text", &mut text)?;
     Ok(text)
 }
 

@@ -13,7 +13,6 @@ use waggle_domain::cluster::unit::Unit;
 use waggle_domain::governance::erasure::record::Name;
 use waggle_domain::governance::erasure::{Step, Target};
 use waggle_domain::governance::permissions::Right;
-use waggle_domain::governance::repositories::Repositories;
 use waggle_domain::graph::section::SectionLocation;
 use waggle_domain::query::erasure::review::earlier_page;
 use waggle_domain::query::erasure::search::Found;
@@ -42,7 +41,7 @@ const PAGE_BYTES: usize = 256 * 1024;
 pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<EraseReply, CallError> {
     let list = caller
         .with_access(ReadAccess::WholeTenant)
-        .read_few(|_, rows| Ok(Repositories::of(&rows.policies())))
+        .read_few(|_, rows| Ok(rows.project_settings().list().to_stored()))
         .await?;
     let selection = Arc::new(Selection::parse(caller, &request, &list)?);
     if selection.project().is_some() {

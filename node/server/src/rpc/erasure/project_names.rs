@@ -6,7 +6,6 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::owner::person_of;
 use waggle_domain::governance::erasure::record::Name;
 use waggle_domain::governance::erasure::{ProjectName, Target};
-use waggle_domain::governance::repositories::Repositories;
 use waggle_domain::query::erasure::search::Search;
 use waggle_domain::state::moving::MovedRow;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -30,7 +29,7 @@ pub(super) fn keys(rows: TenantRows<'_>, selected: &str) -> BTreeSet<String> {
             .into_iter()
             .take_while(move |key| key.starts_with(start))
     });
-    let names = Repositories::of(&rows.policies()).names_of(selected);
+    let names = rows.project_settings().list().names_of(selected);
     below.chain(names).chain([selected.to_owned()]).collect()
 }
 
@@ -49,7 +48,7 @@ impl<'a> ProjectNames<'a> {
             rows,
             selected,
             names: selected
-                .map(|key| Repositories::of(&rows.policies()).names_of(key))
+                .map(|key| rows.project_settings().list().names_of(key))
                 .unwrap_or_default(),
             found: BTreeMap::new(),
             mentions: 0,

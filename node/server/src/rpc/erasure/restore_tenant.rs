@@ -71,7 +71,7 @@ async fn erasures(call: &Call, from: Option<RemovalKey>) -> Result<RestoreTenant
         RestoreTenantReply {
             erasure_records: records.into_iter().map(encoded).collect(),
             resume: next.map(RemovalKey::to_bytes),
-            is_deleted: rows.policy().is_deleted(),
+            is_deleted: rows.policy_view().settings.tenant.is_deleted(),
             ..RestoreTenantReply::default()
         }
     });
@@ -126,7 +126,7 @@ fn compare(
         return Ok((Vec::new(), reply));
     }
     let mut staged = Vec::new();
-    with_pass(engine, &rows.policies(), |pass| {
+    with_pass(engine, &rows.settings(), |pass| {
         for difference in differences.into_iter().chain(std::mem::take(&mut page.contents)) {
             let counted = counted_as(rows, &difference);
             let id = difference.id().bytes().to_vec();

@@ -141,7 +141,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TrashRequest) -> Resul
 pub(in crate::rpc) async fn mask(call: &Call, ids: Vec<ErasedId>) -> Result<(), CallError> {
     crate::guards::redaction::catch_up(call).await?;
     let read = call.read(move |engine, rows| {
-        let (policies, mut changed) = (rows.policies(), Vec::new());
+        let (policies, mut changed) = (rows.settings(), Vec::new());
         let project = |id| {
             Some((
                 id,
@@ -296,7 +296,7 @@ fn visible(
         return None;
     }
     if request.action() == Action::List
-        && with_pass(&call.engine, &rows.policies(), |pass| {
+        && with_pass(&call.engine, &rows.settings(), |pass| {
             pass.text(&namespace_of(&entry.project), "preview", &mut preview)
         })
         .is_err()

@@ -10,9 +10,8 @@ use waggle_domain::cluster::meta::{ApiKey, ShardId};
 use waggle_domain::cluster::people::{ChangePeople, KeyOwner, PeopleChange, Person, PersonKind};
 use waggle_domain::cluster::sign_in::SignInRecord;
 use waggle_domain::federation::site_of;
-use waggle_domain::governance::members::{Member, Projects};
-use waggle_domain::governance::policy::Policies;
-use waggle_domain::governance::repositories::Repositories;
+use waggle_domain::governance::members::Member;
+use waggle_domain::governance::projects::PolicyView;
 use waggle_domain::query::people::People;
 use waggle_domain::state::command::Command;
 use waggle_domain::state::tables::{Key, ReadTables, ShardKey, typed};
@@ -51,7 +50,7 @@ pub(super) async fn handle(calls: &MetaCalls, request: PeopleRequest) -> Result<
             let of_peers =
                 Vec::from_iter(asked.filter_map(|author| Some((author.clone(), at_peer(tables, &tenant, author)?))));
             let mut reply = PeopleReply {
-                sharing: request.sharing.then(|| sharing(tables, &tenant, request.with_members)),
+                sharing: request.sharing.then(|| sharing(tables, &tenant, &request)),
                 ..read(People::new(tables, &tenant), request)
             };
             reply.owners.extend(of_peers);
@@ -117,12 +116,10 @@ fn read(people: People<'_>, request: PeopleRequest) -> PeopleReply {
     }
 }
 
-fn sharing(tables: &dyn ReadTables, tenant: &TenantId, with_members: bool) -> wire::Sharing {
-    let policies = Policies {
-        tenant: typed::tenant_policy(tables, tenant),
-        cluster: typed::cluster_policy(tables),
-    };
-    let (list, mut names) = (Repositories::of(&policies), BTreeSet::new());
+fn sharing(tables: &dyn ReadTables, tenant: &TenantId, request: &PeopleRequest) -> wire::Sharing {
+    let view = tables.policy_view(&Key::Shard(ShardKey::Policy(tenant.clone())));
+    let policies = &view.settings;
+    let mut names = BTreeSet::new();
     let created_at = typed::tenant_info(tables, tenant).map(|info| info.created_at);
     let people = People::new(tables, tenant).after("", NAMES_COMPARED_MAX).into_iter();
     let repeated = people
@@ -134,26 +131,45 @@ fn sharing(tables: &dyn ReadTables, tenant: &TenantId, with_members: bool) -> wi
             &format!("{tenant} {person}"),
         )))
     };
-    let mut projects = Vec::new();
-    for (_, entry) in Projects::of(&policies.tenant).entries() {
-        let mut entry = wire::ProjectEntry::from(entry);
-        // Gateways cache this, and no decision may rest on a copy of the members.
-        if !with_members {
-            entry.members.clear();
-        }
-        projects.push(entry);
-    }
     wire::Sharing {
-        projects,
         common_names: repeated.collect::<BTreeSet<_>>().into_iter().collect(),
         has_readmitted: !tables.scan(&absence(""), &absence("~"), 1).is_empty(),
+        has_redaction: waggle_formats::redaction::covers(policies, "default"),
+        has_peers: waggle_domain::federation::Sharing::peers(&policies.tenant)
+            .next()
+            .is_some(),
+        administrators: crate::federation::team::administrators(&policies.tenant),
+        refuses_other_case: policies.refuses_other_case(typed::format(tables), created_at.unwrap_or_default()),
+        ..projects(&view, request)
+    }
+}
+
+fn projects(view: &PolicyView, request: &PeopleRequest) -> wire::Sharing {
+    let mut reply = wire::Sharing {
+        projects_digest: Some(view.digest),
+        ..wire::Sharing::default()
+    };
+    if request.known_projects == Some(view.digest) {
+        return reply;
+    }
+    let projects = if request.with_members {
+        &*view.projects
+    } else {
+        &view.projects.without_members()
+    };
+    if request.known_projects.is_some() {
+        reply.project_settings = Some(wire::EditedProjects::pack(projects));
+        return reply;
+    }
+    // A gateway of an earlier release gets the settings that it knows.
+    let list = projects.list().to_stored();
+    wire::Sharing {
+        projects: projects.entries().iter().map(|(_, entry)| entry.into()).collect(),
         has_list: list.shared.is_some(),
-        has_redaction: waggle_formats::redaction::covers(&policies, "default"),
         repositories: list.shared.unwrap_or_default(),
         aliases: list.aliases,
         descriptions: list.descriptions,
-        administrators: crate::federation::team::administrators(&policies.tenant),
-        refuses_other_case: policies.refuses_other_case(typed::format(tables), created_at.unwrap_or_default()),
+        ..reply
     }
 }
 

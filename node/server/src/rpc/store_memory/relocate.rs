@@ -16,6 +16,7 @@ use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::graph::record::{MemoryRecord, Record};
 use waggle_domain::query::export::{Export, ExportKinds, ExportScope};
 use waggle_domain::state::command::{Command, UpdateMemory};
+use waggle_domain::state::forget::{Forget, MovedNote};
 use waggle_domain::state::import::prepare::Preparation;
 use waggle_domain::state::outcome::Rejection;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -106,23 +107,51 @@ pub(super) async fn handle(
         let hidden = Box::pin(crate::rpc::forget::hide_repetitions(call, *id)).await;
         hidden.map_err(CallError::after_a_part)?;
     }
-    for command in removals(call, &plan, version) {
+    // The state of the trash and of the feed is hidden from a caller who cannot read every project.
+    let unfiltered = call.with_access(ReadAccess::WholeTenant);
+    let has_peers = unfiltered.read_few(|_, rows| Ok(rows.feed_state().is_some())).await?;
+    let commands = if has_peers && !plan.is_exposed && call.engine.require_format(FormatVersion::NINTH).is_ok() {
+        vec![recorded_removal(call, &plan, version, is_narrowed)]
+    } else {
+        removals(call, &plan, version)
+    };
+    for command in commands {
         let removed = call.without_request().propose_always(command).await;
         removed.map_err(CallError::after_a_part)?;
     }
+    let copy = plan.copies[0];
+    let destination = project.to_owned();
+    let scope_note = unfiltered
+        .read(move |_, rows| Ok(note_on(rows, &plan, &destination)))
+        .await?;
     call.read(move |engine, rows| {
         let stored = wire::StoredMemory {
-            memory: Some(views::full_or_deleted(rows, plan.copies[0], engine.now(rows))),
+            memory: Some(views::full_or_deleted(rows, copy, engine.now(rows))),
             created: true,
             ..Default::default()
         };
         Ok(StoreMemoryReply {
             stored: Some(stored),
-            scope_note: note_on(rows, &plan),
+            scope_note,
             ..Default::default()
         })
     })
     .await
+}
+
+/// Deletes the originals and names their copies, so that what another site has changed meanwhile can follow them.
+fn recorded_removal(call: &Call, plan: &Plan, version: u32, is_narrowed: bool) -> Command {
+    let mut command = Forget::new(call.tenant.clone());
+    for (original, copy) in plan.originals.iter().zip(&plan.copies).rev() {
+        command.memories.push(*original);
+        command.moves.push(MovedNote {
+            original: *original,
+            copy: *copy,
+            expected_version: (*original == plan.originals[0]).then_some(version),
+            is_narrowed,
+        });
+    }
+    Command::Forget(Box::new(command))
 }
 
 fn removals(call: &Call, plan: &Plan, version: u32) -> Vec<Command> {
@@ -158,7 +187,7 @@ fn check_places(rows: TenantRows<'_>, source: &str, destination: &str) -> Result
     if name_key(source) == name_key(destination) {
         return Err(CallError::invalid("project", "the note is in this project already"));
     }
-    let policies = rows.policies();
+    let policies = rows.settings();
     for key in [source, destination].map(name_key) {
         if is_end_user(&key) {
             return Err(CallError::invalid("project", "no note moves to or from an end user"));
@@ -308,7 +337,7 @@ fn relabel(memory: &mut Memory, label: &str) {
 }
 
 /// Says what stays where the note was.
-fn note_on(rows: TenantRows<'_>, plan: &Plan) -> String {
+fn note_on(rows: TenantRows<'_>, plan: &Plan, destination: &str) -> String {
     if plan.is_exposed {
         return "moved without its history; the original is retired, and keeps its earlier wordings and its links"
             .to_owned();
@@ -323,6 +352,10 @@ fn note_on(rows: TenantRows<'_>, plan: &Plan) -> String {
     } else {
         "; the original is deleted"
     };
+    let sites = Vec::from_iter(rows.sites_left_behind(&plan.source, destination)).join(", ");
+    if !sites.is_empty() {
+        note += &format!("; its new project does not cross to {sites}, so people there lose it");
+    }
     if plan.links_left > 0 {
         note += &format!(
             "; its links to other memories ({}) went with the original",

@@ -136,7 +136,7 @@ impl Reader {
             erased: Vec::new(),
             renamed: Vec::new(),
         };
-        let list = Repositories::of(&rows.policies());
+        let list = rows.project_settings().list().to_stored();
         for bytes in encoded {
             let mut record = decode_record(&bytes)
                 .map_err(|malformed| CallError::invalid("records", format!("a record cannot be read: {malformed}")))?;

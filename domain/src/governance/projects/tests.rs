@@ -1,5 +1,11 @@
+mod edits;
+
 use super::*;
+use crate::base::format::FormatVersion;
+use crate::base::owner::PersonId;
+use crate::governance::members::{Change, Member, entry_name};
 use crate::governance::permissions::Right;
+use crate::governance::policy::Policy;
 
 fn members(words: &str) -> BTreeSet<Member> {
     let member = |word: &str| match word.parse() {
@@ -9,13 +15,34 @@ fn members(words: &str) -> BTreeSet<Member> {
     words.split_whitespace().map(member).collect()
 }
 
-fn set(projects: &mut Projects, list: &Repositories, name: &str, access: Access, words: &str) {
+/// `in_use` are the keys of the projects that hold memory. Those that start with `local` cross to no site.
+fn try_edit(projects: &mut Projects, in_use: &[&str], edits: &[Edit]) -> Result<Report, Refusal> {
+    let cx = Circumstances {
+        format: FormatVersion::NINTH,
+        in_use: &in_use
+            .iter()
+            .map(|key| ((*key).to_owned(), (*key).to_owned()))
+            .collect(),
+        sites_of: &|key| BTreeMap::from_iter((!key.starts_with("local")).then(|| ("peer".to_owned(), 3))),
+        accepts_new_names: false,
+    };
+    let (after, report) = projects.clone().edit(projects, edits, &cx)?;
+    assert_eq!(Projects::of_tenant(&after.to_policy()), after);
+    *projects = after;
+    Ok(report)
+}
+
+fn edit(projects: &mut Projects, one: Edit) -> Report {
+    try_edit(projects, &[], &[one]).expect("an edit")
+}
+
+fn set(projects: &mut Projects, name: &str, access: Access, words: &str) {
     let change = Change {
         access: Some(access),
         members: Some(members(words)),
         ..Change::default()
     };
-    projects.change(list, entry_name(name).expect(name), &change);
+    edit(projects, Edit::Members(name.to_owned(), change));
 }
 
 fn company() -> Projects {
@@ -26,7 +53,7 @@ fn company() -> Projects {
         ("git.example/acme/docs", Access::Open, ""),
         ("handbook", Access::ReadOnly, "hana"),
     ] {
-        set(&mut projects, &Repositories::default(), name, access, words);
+        set(&mut projects, name, access, words);
     }
     projects
 }
@@ -40,8 +67,8 @@ fn caller(words: &str) -> Membership {
 }
 
 /// Whether the caller reads the project, and what keeps them from writing.
-fn standing(projects: &Projects, list: &Repositories, who: &Membership, project: &str) -> (bool, Option<Denial>) {
-    let standings = Standings::new(projects.clone(), list.clone(), who);
+fn standing(projects: &Projects, who: &Membership, project: &str) -> (bool, Option<Denial>) {
+    let standings = Standings::new(Arc::new(projects.clone()), Arc::new(who.clone()));
     let key = name_key(project);
     let reads = standings.decide(Right::Read, &key).is_ok();
     (reads, standings.decide(Right::Write, &key).err())
@@ -85,7 +112,7 @@ fn the_nearest_entry_decides_and_whoever_cannot_prove_membership_gets_nothing() 
             (true, None),
         ),
     ] {
-        let found = standing(&company(), &Repositories::default(), &who, project);
+        let found = standing(&company(), &who, project);
         assert_eq!(found, expected, "{who:?} in {project}");
     }
 }
@@ -94,59 +121,58 @@ fn the_nearest_entry_decides_and_whoever_cannot_prove_membership_gets_nothing() 
 fn entries_survive_the_policy_and_do_not_count_among_its_values() {
     let mut projects = company();
     projects.suspend();
-    let mut policy = Policy::default();
-    projects.store(&mut policy);
-    assert_eq!(Projects::of(&policy), projects);
+    let mut policy = projects.to_policy();
+    assert_eq!(Projects::of_tenant(&policy), projects);
     assert_eq!(policy.value_count(), 0);
-    Projects::default().store(&mut policy);
+    Entries::default().store(&mut policy);
     assert_eq!(policy, Policy::default());
 }
 
 #[test]
 fn dropping_an_alias_or_the_last_member_opens_nothing() {
-    let renamed = Repositories::new(None, vec!["People Ops=personnel".to_owned()]);
+    let renamed = Edit::SetAliases(vec!["People Ops=personnel".to_owned()]);
     let mut projects = company();
-    assert!(!standing(&projects, &renamed, &caller("ben"), "personnel").0);
-    projects.complete(&renamed);
+    edit(&mut projects, renamed.clone());
+    assert!(!standing(&projects, &caller("ben"), "personnel").0);
+    edit(&mut projects, Edit::SetAliases(Vec::new()));
     for member in members("hana group:hr") {
-        projects.remove_member(&member);
+        edit(&mut projects, Edit::RemoveMember(member));
     }
     for name in ["personnel", "People Ops"] {
-        assert!(!standing(&projects, &Repositories::default(), &caller("hana"), name).0);
+        assert!(!standing(&projects, &caller("hana"), name).0);
     }
-    set(&mut projects, &renamed, "personnel", Access::Open, "");
-    assert!(standing(&projects, &renamed, &caller("ben"), "People Ops").0);
+    edit(&mut projects, renamed);
+    set(&mut projects, "personnel", Access::Open, "");
+    assert!(standing(&projects, &caller("ben"), "People Ops").0);
 }
 
 #[test]
 fn an_exception_ends_when_the_project_above_it_opens() {
-    let list = Repositories::default();
     let mut projects = company();
-    set(&mut projects, &list, "git.example/acme", Access::Open, "");
-    set(&mut projects, &list, "git.example/acme", Access::Restricted, "");
+    set(&mut projects, "git.example/acme", Access::Open, "");
+    set(&mut projects, "git.example/acme", Access::Restricted, "");
     assert_eq!(projects.access("git.example/acme/docs"), Access::Restricted);
 }
 
 #[test]
 fn a_later_state_closes_projects_and_opens_none() {
-    let list = Repositories::default();
     let mut later = Projects::default();
-    set(&mut later, &list, "git.example/acme", Access::Restricted, "ben");
-    set(&mut later, &list, "legal", Access::Restricted, "cara");
-    set(&mut later, &list, "People Ops", Access::ReadOnly, "ben");
+    set(&mut later, "git.example/acme", Access::Restricted, "ben");
+    set(&mut later, "legal", Access::Restricted, "cara");
+    set(&mut later, "People Ops", Access::ReadOnly, "ben");
     let mut projects = company();
-    projects.narrow_to(&later);
+    projects.take_from(&later);
     for key in ["git.example/acme/docs", "legal", "people ops"] {
         assert_eq!(projects.access(key), Access::Restricted, "{key}");
     }
     assert_eq!(projects.access("handbook"), Access::ReadOnly);
     projects.suspend();
     assert_eq!(
-        standing(&projects, &list, &caller("cara"), "legal"),
+        standing(&projects, &caller("cara"), "legal"),
         (false, Some(Denial::Suspended))
     );
-    projects.confirm(&list, "legal");
-    assert_eq!(standing(&projects, &list, &caller("cara"), "legal"), (true, None));
+    edit(&mut projects, Edit::Confirm("legal".to_owned()));
+    assert_eq!(standing(&projects, &caller("cara"), "legal"), (true, None));
 }
 
 #[test]

@@ -1,11 +1,11 @@
 //! What the members of a tenant's projects mean for one caller.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use super::{Access, Entry, Member, Projects, nearest};
-use crate::base::scope::name_key;
+use super::Projects;
+use crate::governance::members::{Access, Entry, Member};
 use crate::governance::permissions::Right;
-use crate::governance::repositories::Repositories;
 
 /// What a gateway says about its caller. The default, which stands for a gateway that says nothing, is a member of nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -45,22 +45,13 @@ impl Denial {
     }
 }
 
-/// One caller's standing under one entry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Standing {
-    is_restricted: bool,
-    denial: Option<Denial>,
-}
-
-/// One caller's standing in every project.
+/// One caller's standing in every project. Each is worked out when it is asked for, so a call pays only for those that it touches.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Standings {
-    projects: Projects,
-    list: Repositories,
-    by_entry: BTreeMap<String, Standing>,
-    /// For each name of a renamed project, the keys of all its names.
-    names: BTreeMap<String, Vec<String>>,
-    is_insider: Result<bool, Denial>,
+    projects: Arc<Projects>,
+    membership: Arc<Membership>,
+    /// For each destination, the keys of the entries that restrict it.
+    kept_to: Vec<BTreeSet<String>>,
 }
 
 impl Membership {
@@ -91,84 +82,83 @@ impl Membership {
 }
 
 impl Standings {
-    pub fn new(projects: Projects, list: Repositories, membership: &Membership) -> Self {
+    pub fn new(projects: Arc<Projects>, membership: Arc<Membership>) -> Self {
         let mut kept_to = Vec::new();
         for destination in &membership.destinations {
-            kept_to.push(projects.restricting(&list, destination));
-        }
-        let mut by_entry = BTreeMap::new();
-        let mut is_insider = Ok(false);
-        for (key, entry) in projects.entries() {
-            let is_restricted = entry.access == Access::Restricted;
-            let mut denial = membership.denial_by(entry);
-            if denial.is_none() && is_restricted && kept_to.iter().any(|keys| !keys.contains(key)) {
-                denial = Some(Denial::Recorded);
-            }
-            if is_restricted && membership.is_in(entry) {
-                is_insider = Ok(true);
-            } else if is_restricted && is_insider == Ok(false) {
-                is_insider = membership.doubt_about(entry).map_or(Ok(false), Err);
-            }
-            by_entry.insert(key.to_owned(), Standing { is_restricted, denial });
-        }
-        let mut names = BTreeMap::new();
-        for (alias, project) in list.aliases.iter().filter_map(|alias| alias.split_once('=')) {
-            for name in [alias, project] {
-                let key = name_key(name);
-                let mut all = list.names_of(name);
-                all.push(key.clone());
-                names.insert(key, all);
-            }
+            kept_to.push(
+                projects
+                    .restricting(destination)
+                    .into_iter()
+                    .map(str::to_owned)
+                    .collect(),
+            );
         }
         Self {
             projects,
-            list,
-            by_entry,
-            names,
-            is_insider,
+            membership,
+            kept_to,
         }
     }
 
     /// The caller must be a member under every name of the project.
     pub(in crate::governance) fn decide(&self, right: Right, project_key: &str) -> Result<(), Denial> {
-        let Some(names) = self.names.get(project_key) else {
-            return self.decide_under(right, project_key);
-        };
-        names.iter().try_for_each(|name| self.decide_under(right, name))
+        if self.projects.list.has_other_names(project_key) {
+            for name in self.projects.list.names_of(project_key) {
+                self.decide_under(right, &name)?;
+            }
+        }
+        self.decide_under(right, project_key)
     }
 
     fn decide_under(&self, right: Right, name: &str) -> Result<(), Denial> {
-        let Some((_, standing)) = nearest(&self.by_entry, name) else {
+        let Some((key, entry)) = self.projects.entries.nearest(name) else {
             return Ok(());
         };
-        match standing.denial {
-            Some(denial) if standing.is_restricted || right == Right::Write => Err(denial),
-            _ => Ok(()),
+        let is_restricted = entry.access == Access::Restricted;
+        if !is_restricted && right != Right::Write {
+            return Ok(());
         }
+        if let Some(denial) = self.membership.denial_by(entry) {
+            return Err(denial);
+        }
+        if is_restricted && self.kept_to.iter().any(|keys| !keys.contains(key)) {
+            return Err(Denial::Recorded);
+        }
+        Ok(())
     }
 
     /// Every hidden project has one of these keys, or lies below one.
     pub fn hidden(&self) -> impl Iterator<Item = &str> {
-        let keys = self.by_entry.keys().chain(self.names.keys());
-        keys.map(String::as_str)
+        let restricted = self.restricted().map(|(key, _)| key);
+        let renamed = self.projects.list.renamed().map(String::as_str);
+        restricted
+            .chain(renamed)
             .filter(|key| self.decide(Right::Read, key).is_err())
     }
 
+    fn restricted(&self) -> impl Iterator<Item = (&str, &Entry)> {
+        self.projects
+            .entries
+            .iter()
+            .filter(|(_, entry)| entry.access == Access::Restricted)
+    }
+
     /// Whether the caller is a member of any restricted project, or why that is unknown.
-    pub const fn is_insider(&self) -> Result<bool, Denial> {
-        self.is_insider
+    pub fn is_insider(&self) -> Result<bool, Denial> {
+        if self.restricted().any(|(_, entry)| self.membership.is_in(entry)) {
+            return Ok(true);
+        }
+        self.restricted()
+            .find_map(|(_, entry)| self.membership.doubt_about(entry))
+            .map_or(Ok(false), Err)
     }
 
-    pub const fn projects(&self) -> &Projects {
+    pub fn projects(&self) -> &Projects {
         &self.projects
-    }
-
-    pub const fn list(&self) -> &Repositories {
-        &self.list
     }
 
     /// Whether only members read a project.
     pub fn is_restricted(&self, project: &str) -> bool {
-        !self.projects.restricting(&self.list, project).is_empty()
+        self.projects.access(project) == Access::Restricted
     }
 }
