@@ -94,6 +94,8 @@ pub(crate) struct Rank {
 pub(crate) struct MemoryList {
     pub(crate) nodes: Vec<serde_json::Value>,
     pub(crate) next_cursor: Option<String>,
+    #[serde(default)]
+    pub(crate) warnings: Vec<String>,
 }
 
 #[derive(Default, Deserialize)]

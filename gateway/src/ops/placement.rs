@@ -6,6 +6,7 @@ use waggle_config::limits::SCOPE_PART_BYTES_MAX;
 use waggle_domain::base::owner::is_end_user;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::members::Access;
+use waggle_domain::governance::permissions::Right;
 use waggle_domain::governance::projects::List;
 use waggle_domain::governance::repositories::{ALL, personal_project};
 use waggle_proto::wire;
@@ -111,6 +112,15 @@ pub(super) async fn place(
         return Ok(personal_project(person, &resolved).into());
     }
     let stores = matches!(purpose, ProjectUse::Stores | ProjectUse::Imports);
+    // A key's rules may name a project that has joined another since. The key goes on with that part, and gains no other.
+    let right = if stores { Right::Write } else { Right::Read };
+    if let Some(rules) = caller.permissions.as_ref().filter(|_| own.is_none())
+        && !rules.allows_project(right, &resolved)
+        && rules.allows_project(right, &project)
+        && is_stored(&project).await?
+    {
+        return Ok(project.into());
+    }
     match own {
         // The node places each record of the file.
         Some(_) if purpose == ProjectUse::Imports && given.is_none() => Ok(Placed::default()),

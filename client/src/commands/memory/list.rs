@@ -45,6 +45,9 @@ pub(super) fn run(args: &Args) -> Result<()> {
         let pair = |(name, value): (&String, &Value)| format!("{name}={}", percent(value.as_str().unwrap_or_default()));
         let pairs: Vec<String> = query.iter().map(pair).collect();
         let page: MemoryList = decode(&client.get(&format!("/api/graph/nodes?{}", pairs.join("&")))?)?;
+        for warning in page.warnings.iter().filter(|_| nodes.is_empty()) {
+            print_error(&format!("warning: {warning}"));
+        }
         nodes.extend(page.nodes);
         if page.next_cursor.is_none() || nodes.len() >= args.limit as usize {
             break page.next_cursor.is_some();

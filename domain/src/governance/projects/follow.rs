@@ -203,6 +203,8 @@ impl Projects {
                 all.push(format!(
                     "{key:?} is read-only at {site}, but everybody here still writes there"
                 ));
+            } else if said.finished == Switch::Off && self.is_finished(path) && self.finished_by(key).is_none() {
+                all.push(format!("{key:?} is finished only here, which {site} cannot lift"));
             }
         }
         all

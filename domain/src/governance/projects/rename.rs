@@ -145,7 +145,10 @@ impl Projects {
         let has_others = others
             .chain(self.list.renamed_below(new_key))
             .any(|key| !names.contains(key));
+        // An empty project that somebody has listed would be closed to its people.
+        let is_more_open = self.knows(new_key) && self.access(new_key) < self.access(name);
         has_others
+            || is_more_open
             || self
                 .entries
                 .0

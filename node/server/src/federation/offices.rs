@@ -90,11 +90,6 @@ impl Crossing<'_> {
         self.sharing.role() == Some(OfficeRole::Branch) && self.sharing.main_office().is_none()
     }
 
-    /// An office shares the team's lines, and a partner only projects.
-    fn is_office(&self) -> bool {
-        self.sharing.role().is_some() || self.sharing.of_team().receive
-    }
-
     fn command(&self, verb: &str, rest: &str) -> String {
         format!(
             "`waggle project {verb} {}{rest} --tenant-id {}`",
@@ -156,12 +151,17 @@ impl Crossing<'_> {
         }
         let is_lifted = (before.access(path) == Access::ReadOnly && after.access(path) == Access::Open)
             || (before.is_finished(path) && !after.is_finished(path));
-        if is_lifted && self.is_office() {
+        if is_lifted && self.sharing.is_office() {
             sentences.push(format!("{peer} keeps its own settings for {shown:?}"));
         }
         if self.follows() && !sentences.is_empty() {
+            let exception = if is_lifted {
+                ", unless its own administrators have also closed the project"
+            } else {
+                ""
+            };
             sentences = vec![format!(
-                "{peer} follows this change of {shown:?} within seconds, or when its link is up again"
+                "{peer} follows this change of {shown:?} within seconds, or when its link is up again{exception}"
             )];
         }
         if before.list().admits(name) && !after.list().admits(name) && !after.is_finished(path) {
@@ -172,7 +172,7 @@ impl Crossing<'_> {
 
     fn remedy(&self, command: &str) -> String {
         let Self { tenant, peer, name, .. } = self;
-        if self.is_office() {
+        if self.sharing.is_office() {
             return format!("run {command} there too");
         }
         if !self.share.receive {

@@ -257,12 +257,17 @@ fn visible(
     } else {
         Right::Read
     };
-    if !allows(right, &entry.project)
-        || request
-            .project
-            .as_ref()
-            .is_some_and(|project| name_key(project) != entry.project)
-    {
+    // Two projects that were joined keep their deletions under their own names. Only emptying stays with the name that it was given.
+    let is_elsewhere = |project: &String| {
+        let is_joined = || {
+            rows.project_settings()
+                .list()
+                .names_of(project)
+                .contains(&entry.project)
+        };
+        name_key(project) != entry.project && (request.action() == Action::Empty || !is_joined())
+    };
+    if !allows(right, &entry.project) || request.project.as_ref().is_some_and(is_elsewhere) {
         return None;
     }
     let (author, mut preview) = rows.in_trash(|trash| match entry.key {
