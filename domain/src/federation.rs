@@ -79,6 +79,8 @@ pub enum Action {
     Settle(Vec<RecordKey>),
     /// Notes that the tombstones which follow are those of moved notes. Needs format 9.
     NoteMoves(Vec<Move>),
+    /// Notes what a peer's erasures by text found in the sections whose tombstones follow. Needs format 9.
+    MarkParts(Vec<crate::graph::section::ErasedParts>),
 }
 
 /// How the refusal of a batch starts, if the quarantine has no room.

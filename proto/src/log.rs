@@ -52,6 +52,7 @@ use waggle_domain::cluster::sign_in::ChangeSignIn;
 use waggle_domain::federation::{Move, Revision, Shipped};
 use waggle_domain::governance::audit::Audit;
 use waggle_domain::graph::record::Record;
+use waggle_domain::graph::section::ErasedParts;
 use waggle_domain::state::command::Entry;
 use waggle_domain::state::moving::{Chunk, Gate};
 use waggle_domain::state::recovery::RestorePage;
@@ -200,6 +201,19 @@ pub fn encode_move(moved: &Move) -> Vec<u8> {
 pub fn decode_moves(bytes: &[u8], steps: &mut usize) -> Result<Vec<Move>, Malformed> {
     let moves: generated::NoteMoves = crate::metered::decode(bytes, steps)?;
     message::from_messages("moves", moves.all)
+}
+
+/// What an erasure found in a section, as it travels beside a batch. The bytes of several can be joined.
+#[doc(hidden)]
+pub fn encode_erased_parts(parts: &ErasedParts) -> Vec<u8> {
+    let all = vec![parts.to_message()];
+    generated::AllErasedParts { all }.encode_to_vec()
+}
+
+#[doc(hidden)]
+pub fn decode_erased_parts(bytes: &[u8], steps: &mut usize) -> Result<Vec<ErasedParts>, Malformed> {
+    let parts: generated::AllErasedParts = crate::metered::decode(bytes, steps)?;
+    message::from_messages("parts", parts.all)
 }
 
 /// The bytes of a revision that its MAC covers.

@@ -3,6 +3,7 @@
 mod converters;
 mod erasure;
 mod folders;
+mod held;
 mod in_ci;
 mod ranking;
 mod reading;

@@ -105,12 +105,22 @@ fn execute(verb: &Verb, as_json: bool) -> Result<()> {
         Verb::Prune(args) => prune(&client, &query, args)?,
         Verb::Runs(runs) => client.get(&format!("{PATH}/runs?{query}&limit={}", runs.limit))?,
     };
+    let spared = match data["spared_sources"].as_u64() {
+        None | Some(0) => String::new(),
+        Some(count) => {
+            format!("Sources that are spared, because their folders were imported within the period: {count}.\n")
+        }
+    };
     print(&match verb {
         _ if as_json || common.output.format() == Format::Json => format!("{data:#}\n"),
         Verb::Status(_) | Verb::Set(_) => {
-            format!("{}\n{}", policy_table(&data), runs_table(list(&data["recent_runs"])))
+            format!(
+                "{}\n{}{spared}",
+                policy_table(&data),
+                runs_table(list(&data["recent_runs"]))
+            )
         }
-        Verb::Prune(_) => runs_table(std::slice::from_ref(&data)),
+        Verb::Prune(_) => runs_table(std::slice::from_ref(&data)) + &spared,
         Verb::Runs(_) => runs_table(list(&data)),
     })?;
     if data["status"] == "failed" {
@@ -123,6 +133,7 @@ fn execute(verb: &Verb, as_json: bool) -> Result<()> {
 fn prune(client: &Client, query: &str, args: &Prune) -> Result<Value> {
     let body = json!({"batch_size": args.batch_size, "dry_run": args.dry_run});
     let mut run = client.post(&format!("{PATH}/prune?{query}"), &body)?;
+    let spared_sources = run.get("spared_sources").cloned();
     while run["status"] == "running" {
         eprintln!(
             "running: {} memories and {} turns deleted",
@@ -132,6 +143,9 @@ fn prune(client: &Client, query: &str, args: &Prune) -> Result<Value> {
         let runs = client.get(&format!("{PATH}/runs?{query}"))?;
         let same = list(&runs).iter().find(|listed| listed["run_id"] == run["run_id"]);
         run = same.cloned().context("find the run among the latest ones")?;
+    }
+    if let Some(count) = spared_sources {
+        run["spared_sources"] = count;
     }
     Ok(run)
 }

@@ -66,6 +66,7 @@ pub(super) struct Pages {
     pub(super) corrected: Vec<String>,
     pub(super) pending_vectors: u64,
     pub(super) unnamed_pages: u64,
+    pub(super) nothing_to_take_over: bool,
 }
 
 #[derive(Default, Deserialize)]
@@ -76,6 +77,16 @@ pub(super) struct Page {
     pub(super) sections: u64,
     pub(super) date: Option<String>,
     pub(super) status: Option<String>,
+}
+
+/// What a cluster does with documents.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Support {
+    /// Before format 8.
+    Notes,
+    Pages,
+    /// From format 9.
+    HeldText,
 }
 
 /// The routes of one source.
@@ -118,10 +129,12 @@ impl<'a> Sources<'a> {
         with_retries(|| self.client.post(route, &body))
     }
 
-    /// False for a cluster before format 8, unless the source has a name, which needs that.
-    pub(super) fn is_supported(&self) -> Result<bool> {
-        let Err(error) = self.import(json!({"files": [], "dry_run": true})) else {
-            return Ok(true);
+    /// Fails if the source has a name and the cluster has no pages.
+    pub(super) fn support(&self) -> Result<Support> {
+        let error = match self.import(json!({"files": [], "dry_run": true})) {
+            Ok(response) if response["holds_text"] == true => return Ok(Support::HeldText),
+            Ok(_) => return Ok(Support::Pages),
+            Err(error) => error,
         };
         let failure = Failure::from_error(&error);
         if failure.exit != failure::NOT_FOUND && !failure.is_about("format_version") {
@@ -132,7 +145,7 @@ impl<'a> Sources<'a> {
             let next = "ask its operator to upgrade it, and to run `waggle cluster finalize-upgrade`";
             return Err(Failure::new(failure::GENERAL, what).next(next).into());
         }
-        Ok(false)
+        Ok(Support::Notes)
     }
 
     pub(super) fn import(&self, body: Value) -> Result<Value> {
@@ -157,6 +170,17 @@ impl<'a> Sources<'a> {
 
     pub(super) fn pages(&self, with_folder: bool) -> Result<Pages> {
         decode(&self.list(with_folder)?)
+    }
+
+    /// The stored text of a page, without the labels of its sections.
+    pub(super) fn text_of(&self, key: &str) -> Result<String> {
+        let [project, name] = [&self.source.project, &self.source.name].map(|text| percent(text));
+        let path = format!("/api/sources/sections?project={project}&source={name}&page={key}");
+        let response = with_retries(|| self.client.get(&path))?;
+        let sections = response["sections"].as_array().into_iter().flatten();
+        let contents = sections.filter_map(|section| section["content"].as_str());
+        let texts = contents.map(|content| content.split_once('\n').map_or(content, |(_, text)| text));
+        Ok(Vec::from_iter(texts).join("\n"))
     }
 
     /// All go into one batch of the trash. Returns the number of their sections.

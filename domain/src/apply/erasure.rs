@@ -149,6 +149,7 @@ pub(super) fn remove(tx: &mut Transaction<'_>, target: &Target) {
             tx.removing.screens_undo.insert(record.kind);
         }
         Target::Marks(marks) => marks.iter().for_each(|id| tx.set_flag_key(*id)),
+        Target::Parts(parts) => super::transaction::section_rows::mark_parts(tx, parts),
         Target::ProjectName(name) => super::project_name::erase(tx, name),
         // Noted in the retention row.
         Target::EarlierDeletions => _ = tx.removing.screens_undo.insert(SelectorKind::Text),

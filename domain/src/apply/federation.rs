@@ -134,6 +134,7 @@ pub(super) fn apply(
         Action::Evict(keys) => records.evict(site, keys),
         Action::Erase { keys, relayed } => records.erase_for(site, keys, relayed),
         Action::NoteMoves(moves) => records.note_moves(site, moves),
+        Action::MarkParts(all) => records.mark_parts(site, all),
         Action::Settle(keys) => records.settle(site, keys),
         Action::Withhold(keys) => records.withhold(keys),
         Action::Drop(keys) => keys

@@ -30,7 +30,8 @@ pub(super) mod untrash;
 
 use std::collections::BTreeSet;
 
-use super::transaction::Transaction;
+use super::transaction::{Transaction, section_rows};
+use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, TurnId};
 use crate::base::removal_flag::RemovalFlag;
 use crate::governance::erasure::Step;
@@ -89,6 +90,10 @@ pub(super) fn cause_of(command: &Command) -> RemovalCause {
 
 impl Transaction<'_> {
     pub(super) fn set_flag(&mut self, flag: RemovalFlag<'_>) {
+        if self.format >= FormatVersion::NINTH && matches!(flag, RemovalFlag::Erased(_)) && !self.rows().has_flag(flag)
+        {
+            section_rows::note_guards_changed(self);
+        }
         self.set_flag_key(flag.key());
     }
 

@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use super::text::prefix;
-use super::transaction::Transaction;
+use super::transaction::{Transaction, section_rows};
 use super::{links, remember, removal, resolve};
 use crate::base::id::{Item, MemoryId, Principal};
 use crate::base::kind::Relationship;
@@ -11,12 +11,13 @@ use crate::base::removal_flag::RemovalFlag;
 use crate::graph::attributes::facts::{self, LineFacts};
 use crate::graph::attributes::{Audience, MemoryAttributes};
 use crate::graph::memory::{ChangeReason, Evidence, Memory};
-use crate::graph::section::KEEPER;
+use crate::graph::removal::RemovalKey;
+use crate::graph::section::{KEEPER, project_digest};
 use crate::query::ownership::Act;
 use crate::state::command::{ResolveConflict, StoreLink, UpdateMemory};
 use crate::state::outcome::{Outcome, Rejection};
+use crate::state::recovery::RemovalRow;
 use crate::state::sections::{ChangeSections, Ending, Revision};
-use crate::state::tables::{Row, TenantKey};
 
 static KEEPER_PRINCIPAL: LazyLock<Principal> = LazyLock::new(|| Principal(KEEPER.to_owned()));
 
@@ -64,10 +65,11 @@ pub(super) fn apply(tx: &mut Transaction<'_>, command: &ChangeSections) -> Resul
         }
     }
     for (key, row) in &command.rows {
-        match row {
-            Some(row) => tx.put(TenantKey::Section(*key), Row::Section(Box::new(row.clone()))),
-            None => tx.delete(TenantKey::Section(*key)),
-        }
+        section_rows::put(tx, *key, row.as_ref());
+    }
+    if let Some(source) = command.imported_folder {
+        let key = RemovalKey::FolderImported(project_digest(&project), source);
+        removal::put(tx, key, RemovalRow::Time(tx.now));
     }
     Ok(Outcome::Done)
 }

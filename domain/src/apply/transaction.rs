@@ -3,7 +3,7 @@
 
 mod identities;
 mod links;
-mod section_rows;
+pub(super) mod section_rows;
 pub(super) mod turn_info;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -237,8 +237,7 @@ impl<'a> Transaction<'a> {
         dependents::before_replace(self, old, &new);
         self.reindex(old, &new, &project_key);
         if old.tags != new.tags {
-            section_rows::unindex(self, old);
-            section_rows::index(self, &new, Presence::Live);
+            section_rows::reindex(self, old, &new);
         }
         self.note_memory(kind, &new, None);
         self.rewrite_memory(new);

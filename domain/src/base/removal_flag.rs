@@ -28,11 +28,12 @@ use super::statement::Fingerprint;
 /// | `WordingDropped` | Erasures of edits, here or at a peer | Federation | 5 |
 /// | `ProjectErased` | Erasures, restores | Restores | 4 |
 /// | `ImportedDeletion` | Imports, and restores of any format before 8 | Readers of turns | 7 |
-/// | `TextErased` | Erasures by text | Imports of documents | 8 |
+/// | `TextErased` | Erasures by text in format 8 | Imports of documents | 8 |
 /// | `SectionSearched` | Erasures by text | Imports of documents | 8 |
 /// | `OnlyHistoryErased` | Erasures by text | Imports of documents | 8 |
 /// | `ErasureConfirmed` | A peer's confirmations | Changes of share rules | 8 |
 /// | `MovedWording` | A peer's moves | Readers of a line's writer | 9 |
+/// | `WordsErased` | Erasures by text, here or at a peer, and restores | Imports of documents | 9 |
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RemovalFlag<'a> {
@@ -72,7 +73,7 @@ pub enum RemovalFlag<'a> {
     ImportedDeletion(TurnId, Option<Fingerprint>),
     /// A sentence, heading or tag of a document had an erased text. The fields are the project key and its words.
     TextErased(&'a str, &'a str),
-    /// Each part of this section that had the erased text has the flag `TextErased`.
+    /// Each part of this section that had the erased text has the flag `TextErased` or `WordsErased`.
     SectionSearched(MemoryId),
     /// This section was erased only for what its earlier versions had.
     OnlyHistoryErased(MemoryId),
@@ -80,6 +81,8 @@ pub enum RemovalFlag<'a> {
     ErasureConfirmed(&'a str, ErasedId),
     /// A peer has moved a note with this writer and wording to this ID, so the writer is known by more than that peer's word.
     MovedWording(MemoryId, &'a str),
+    /// A sentence, heading or tag of a document had an erased text. The fields are the digests of its project and of its words.
+    WordsErased(u64, u64),
 }
 
 impl RemovalFlag<'_> {
@@ -126,6 +129,9 @@ impl RemovalFlag<'_> {
                 hashed("", "\0passage", &bytes)
             }
             Self::TextErased(project_key, words) => hashed(project_key, "\0text", words.as_bytes()),
+            Self::WordsErased(project, words) => {
+                hashed("", "\0words", &[project, words].map(u64::to_be_bytes).concat())
+            }
             Self::SectionSearched(memory) => hashed("", "\0searched", &memory.bytes()),
             Self::OnlyHistoryErased(memory) => hashed("", "\0history", &memory.bytes()),
             Self::ErasureConfirmed(peer, item) => hashed(peer, "\0confirmed", &item.bytes()),

@@ -182,6 +182,12 @@ impl Sharing {
             .set(&setting, Pattern::document(), role.map(|role| role as i64));
     }
 
+    /// Whether the peer is an office of the same company. An office shares the team's lines, and a partner only projects.
+    #[doc(hidden)]
+    pub fn is_office(&self) -> bool {
+        self.role().is_some() || self.of_team().receive
+    }
+
     /// The site whose branch this one is, among all peers of the tenant.
     #[doc(hidden)]
     pub fn main_office(&self) -> Option<&str> {

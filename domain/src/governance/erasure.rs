@@ -74,6 +74,8 @@ pub enum Target {
     Record(ErasureRecord),
     /// What imports of documents must leave out. Needs format 8.
     Marks(Vec<ErasedId>),
+    /// The same from format 9.
+    Parts(crate::graph::section::ErasedParts),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -142,8 +142,14 @@ pub enum RemovalKey {
     Hidden(ErasedId),
     /// By a hash of a person or service.
     Watches(u64),
-    /// Where a note was moved to. From format 9.
+    /// Where a note was moved to. From format 9, like the following.
     Moved(ErasedId),
+    /// What an erasure by text found in a section.
+    ErasedParts(ErasedId),
+    /// When a source's folder was last imported, by the digests of its project and of the source.
+    FolderImported(u64, u64),
+    /// When the sections that keep text out of imports last changed.
+    GuardsChanged,
 }
 
 impl RemovalKey {
@@ -163,6 +169,11 @@ impl RemovalKey {
             Self::Hidden(turn) => [&[12][..], &turn.bytes()].concat(),
             Self::Watches(owner) => [&[13][..], &owner.to_be_bytes()].concat(),
             Self::Moved(original) => [&[14][..], &original.bytes()].concat(),
+            Self::ErasedParts(section) => [&[15][..], &section.bytes()].concat(),
+            Self::FolderImported(project, source) => {
+                [&[16][..], &project.to_be_bytes(), &source.to_be_bytes()].concat()
+            }
+            Self::GuardsChanged => vec![17],
             Self::Clearing(hash) => [&[7][..], &hash.to_be_bytes()].concat(),
             Self::Difference(list, phase, id, version) => [
                 &[8][..],
@@ -198,6 +209,9 @@ impl RemovalKey {
             (12, 17) => Self::Hidden(id(1)?),
             (13, 9) => Self::Watches(number()?),
             (14, 17) => Self::Moved(id(1)?),
+            (15, 17) => Self::ErasedParts(id(1)?),
+            (16, 17) => Self::FolderImported(number()?, u64::from_be_bytes(*bytes.last_chunk()?)),
+            (17, 1) => Self::GuardsChanged,
             _ => return None,
         })
     }

@@ -1,5 +1,6 @@
 //! Where a memory stands in a document: a source has pages, and a page has ordered sections. From format 8.
 
+pub mod digests;
 pub mod sentences;
 
 use crate::base::id::{ErasedId, MemoryId, Principal};
@@ -8,7 +9,7 @@ use crate::base::scope::name_key;
 use crate::base::statement::Fingerprint;
 use crate::base::time::Millis;
 use crate::graph::attributes::facts::{format_time, from_letters, parse_time, to_letters};
-use crate::graph::memory::Memory;
+use crate::graph::memory::{Memory, State};
 
 /// Gives the evidence for the text of a project's own source, which therefore outlives whoever imported it.
 pub const KEEPER: &str = "system";
@@ -20,6 +21,11 @@ const UNIT_PADDING: &str = "aaaa";
 pub fn is_keeper(author: &Principal) -> bool {
     let local = author.0.strip_prefix("site:").and_then(|rest| rest.split_once('/'));
     local.map_or(author.0.as_str(), |(_, name)| name) == KEEPER
+}
+
+/// Stands for a project in the rows of its sections, so that none keeps an erased project's name.
+pub fn project_digest(project_key: &str) -> u64 {
+    Fingerprint::of("project", project_key).0
 }
 
 /// The digest of a source that has a name.
@@ -46,7 +52,7 @@ pub fn wording_of(label: &str, content: &str) -> u64 {
     Fingerprint::of("section", &format!("{label}\0{content}")).0
 }
 
-/// The mark of a sentence, a heading or a tag that had a text which was erased. Emphasis, punctuation and case do not count.
+/// Format 8's mark of a sentence, a heading or a tag that had a text which was erased. Emphasis, punctuation and case do not count.
 pub fn mark_of_erased_text(project_key: &str, text: &str) -> ErasedId {
     let lower = sentences::without_marker(text).to_lowercase();
     let mut words = Vec::from_iter(lower.split(|c: char| !c.is_alphanumeric()));
@@ -157,9 +163,15 @@ impl SectionLocation {
     pub fn is_edited(&self, memory: &Memory) -> bool {
         wording_of(&memory.label, &memory.content) != self.wording
     }
+
+    /// Whether somebody has retired or replaced it. The end that its file gave it does not count.
+    pub fn is_ended(&self, memory: &Memory, now: Millis) -> bool {
+        let is_retired = memory.state_at(now) == State::Closed && memory.valid_to != self.expires_at;
+        is_retired || memory.superseded_by.is_some()
+    }
 }
 
-/// The bytes are persisted, and sort as the keys do. The project is a digest too, so that no row keeps an erased one's name.
+/// The bytes are persisted, and sort as the keys do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SectionKey {
     pub project: u64,
@@ -171,7 +183,7 @@ pub struct SectionKey {
 impl SectionKey {
     pub fn new(project_key: &str, source: u64, page: u64, memory: MemoryId) -> Self {
         Self {
-            project: Fingerprint::of("project", project_key).0,
+            project: project_digest(project_key),
             source,
             page,
             memory,
@@ -203,15 +215,26 @@ pub enum Presence {
     Live = 1,
     /// Its memory was removed. The marks of that removal say why.
     Gone = 2,
-    /// It was deleted before format 8, and only the mark of its statement shows that.
+    /// It stays out without the mark of a deletion: it was deleted before format 8, or was corrected when retention took it.
     Withheld = 3,
     /// It is gone, and its file has changed there since.
     RemovedAndRewritten = 4,
+    /// A clear or a rollback took it, so its page starts anew. From format 9, like the following.
+    Cleared = 5,
+    /// It stands for text that may have been erased, and waits for a person. It never had a memory here.
+    Held = 6,
 }
 
 impl Presence {
     pub fn from_number(number: u8) -> Option<Self> {
-        let all = [Self::Live, Self::Gone, Self::Withheld, Self::RemovedAndRewritten];
+        let all = [
+            Self::Live,
+            Self::Gone,
+            Self::Withheld,
+            Self::RemovedAndRewritten,
+            Self::Cleared,
+            Self::Held,
+        ];
         all.into_iter().find(|presence| *presence as u8 == number)
     }
 }
@@ -222,9 +245,20 @@ pub struct SectionRow {
     pub place: SectionLocation,
     pub is_named: bool,
     pub presence: Presence,
+    /// The long digest of each of the place's units. Empty until an import at this site has seen the section in format 9.
+    pub digests: Vec<u128>,
+    /// A digest of the program that converted the file, or 0 if that is unknown.
+    pub reader: u64,
+    /// For a section without a memory: a bit for each unit that its page lacked at the last import.
+    pub lost_units: u64,
 }
 
 impl SectionRow {
+    pub fn needs_format_9(&self) -> bool {
+        let has_new_fields = !self.digests.is_empty() || self.reader != 0 || self.lost_units != 0;
+        has_new_fields || matches!(self.presence, Presence::Cleared | Presence::Held)
+    }
+
     /// The row of a live memory, if that is a section.
     pub fn of(memory: &Memory) -> Option<(SectionKey, Self)> {
         let place = SectionLocation::of(memory)?;
@@ -233,9 +267,45 @@ impl SectionRow {
             place,
             is_named: memory.attributes().source().is_some(),
             presence: Presence::Live,
+            digests: Vec::new(),
+            reader: 0,
+            lost_units: 0,
         };
         Some((key, row))
     }
+}
+
+/// What an erasure by text found in one section. It travels to the sites and copies that have the section's row. From format 9.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ErasedParts {
+    pub section: MemoryId,
+    /// The [`project_digest`].
+    pub project: u64,
+    /// [`digests::of_words`] for each whole sentence, line, heading and tag that had the text. Nothing shorter has one, because a code could
+    /// be guessed from it.
+    pub parts: Vec<u64>,
+    /// The text is within single sentences, so the others may be stored again.
+    pub is_searched: bool,
+    /// The section's last text was free of it.
+    pub spares_body: bool,
+    pub is_in_heading: bool,
+    /// The peers that had the section when this site stored this. It does not travel.
+    pub holders: Vec<String>,
+}
+
+impl ErasedParts {
+    /// The most that travel. Each version of a section can add its own.
+    pub const PARTS_MAX: usize = 4_096;
+}
+
+/// A section's row with the marks that belong to it, on its way from a backup into a tenant. From format 9.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SectionRecord {
+    pub key: SectionKey,
+    pub row: SectionRow,
+    pub is_deleted: bool,
+    pub is_erased: bool,
+    pub parts: Option<ErasedParts>,
 }
 
 #[cfg(test)]

@@ -1,10 +1,12 @@
 //! The sections of documents, by source and page.
 
+mod removed;
+
 use crate::base::id::MemoryId;
 use crate::base::time::Millis;
 use crate::graph::attributes::facts::{LineFacts, Owner};
 use crate::graph::memory::Memory;
-use crate::graph::section::{Presence, SectionKey, SectionLocation, SectionRow};
+use crate::graph::section::{Presence, SectionKey, SectionLocation, SectionRow, project_digest};
 use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Row, TenantKey};
 
@@ -19,18 +21,48 @@ impl TenantRows<'_> {
     /// The rows of a project's sections, of one source's, or of one page's, in the order of their keys.
     #[doc(hidden)]
     pub fn sections(&self, project_key: &str, source: Option<u64>, page: Option<u64>) -> Vec<(SectionKey, SectionRow)> {
-        let bound = |number: u64, byte: u8| {
-            let memory = MemoryId::from_bytes([byte; 16]);
-            let key = SectionKey::new(project_key, source.unwrap_or(number), page.unwrap_or(number), memory);
-            TenantKey::Section(key)
+        self.first_sections(project_digest(project_key), source, page, usize::MAX)
+    }
+
+    /// The same up to a limit, by the project's digest.
+    #[doc(hidden)]
+    pub fn first_sections(
+        &self,
+        project: u64,
+        source: Option<u64>,
+        page: Option<u64>,
+        limit: usize,
+    ) -> Vec<(SectionKey, SectionRow)> {
+        let bound = |number: u64, byte: u8| SectionKey {
+            project,
+            source: source.unwrap_or(number),
+            page: page.unwrap_or(number),
+            memory: MemoryId::from_bytes([byte; 16]),
         };
+        self.sections_between(bound(0, 0), bound(u64::MAX, 0xff), limit)
+    }
+
+    pub(crate) fn sections_between(
+        &self,
+        from: SectionKey,
+        to: SectionKey,
+        limit: usize,
+    ) -> Vec<(SectionKey, SectionRow)> {
         let mut all = Vec::new();
-        for entry in self.range(bound(0, 0), bound(u64::MAX, 0xff), usize::MAX) {
+        for entry in self.range(TenantKey::Section(from), TenantKey::Section(to), limit) {
             if let (TenantKey::Section(key), Row::Section(row)) = entry {
                 all.push((key, *row));
             }
         }
         all
+    }
+
+    #[doc(hidden)]
+    pub fn section(&self, key: SectionKey) -> Option<SectionRow> {
+        match self.get(TenantKey::Section(key))? {
+            Row::Section(row) => Some(*row),
+            _ => None,
+        }
     }
 
     /// The live sections of a memory's page, in their order. Empty if it has no place.

@@ -22,6 +22,8 @@ use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Row, TenantKey};
 
 pub use pages::pages;
+#[doc(hidden)]
+pub use pages::section_pages;
 pub(crate) use pages::walk;
 pub(crate) use screen::keeps_in_undo;
 pub use screen::{Screened, screen, screen_since};
@@ -165,6 +167,10 @@ pub fn effective(rows: TenantRows<'_>, mut difference: Difference, keeps_later: 
     let id = difference.id();
     let as_memory = MemoryId::from_bytes(id.bytes());
     let changes = match &mut difference {
+        // The comparison comes before any memory is removed, and the switch compares again.
+        Difference::Section(record) if record.is_deleted && !rows.is_switching() => {
+            rows.memory(as_memory).is_some() || rows.lacks_section(record)
+        }
         Difference::Remove(kind, _) => !keeps_later && is_only_ours(rows, *kind, id)?,
         Difference::Hide(passages) => {
             !rows.was_erased(id) && !rows.has_flag(RemovalFlag::HasDeletedPassage(passages.turn))
@@ -172,6 +178,7 @@ pub fn effective(rows: TenantRows<'_>, mut difference: Difference, keeps_later: 
         Difference::HideSpans(hidden) => {
             !rows.was_erased(id) && rows.hidden_spans(hidden.turn).as_ref() != Some(hidden)
         }
+        Difference::Section(record) => rows.lacks_section(record),
         Difference::Version(memory, version) => rows.get(TenantKey::Version(*memory, version.version)).is_none(),
         Difference::Put(Record::Session(session), _) => {
             match rows.session(&name_key(&session.project), &session.session_id) {

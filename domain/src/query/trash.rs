@@ -127,7 +127,8 @@ impl TenantRows<'_> {
     }
 
     /// Also true for an erasure in format 3, which left no removal record.
-    pub(crate) fn was_erased(&self, id: impl Into<ErasedId>) -> bool {
+    #[doc(hidden)]
+    pub fn was_erased(&self, id: impl Into<ErasedId>) -> bool {
         self.has_flag(RemovalFlag::erased(id))
     }
 

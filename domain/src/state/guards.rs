@@ -129,7 +129,7 @@ impl Command {
                 row(Items(named.collect()), NoText, Immediate, Free, if c.deletes() { Recorded } else { Silent })
             }
             // No deletion waits for an approval.
-            Self::ChangeSections(c) if c.size() == c.removed.len() => row(Project(&c.remember.scope.project), NoText, Immediate, Free, Recorded),
+            Self::ChangeSections(c) if c.adds_nothing() => row(Project(&c.remember.scope.project), NoText, Immediate, Free, Recorded),
             Self::ChangeSections(c) => row(Project(&c.remember.scope.project), Request, Refused, Limited, Recorded),
             Self::DeleteLink { id, .. } => row(link(*id), NoText, Immediate, Free, Recorded),
             Self::Clear(c) => match &c.target {

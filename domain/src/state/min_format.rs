@@ -15,7 +15,7 @@ use crate::state::curation::NoteChange;
 use crate::state::moving::Step;
 use crate::state::outcome::Rejection;
 use crate::state::recovery::{Difference, RecoveryStep};
-use crate::state::tables::TenantKey;
+use crate::state::tables::{Row, TenantKey};
 
 impl Command {
     /// The lowest format in which every replica decodes this command completely and applies it identically.
@@ -93,18 +93,34 @@ impl Command {
     }
 }
 
-/// Whether a command brings in the names and states of projects, or the record of a move.
+/// Whether a command brings in the names and states of projects, the record of a move, or the long digests and marks of sections.
 fn is_of_format_9(command: &Command) -> bool {
     match command {
         Command::SetPolicy(_, policy) | Command::InstallPolicy(_, policy) => Projects::need_format_9(policy),
-        Command::Federate(federate) => matches!(federate.action, Action::NoteMoves(_)),
+        Command::Federate(federate) => matches!(federate.action, Action::NoteMoves(_) | Action::MarkParts(_)),
         Command::Forget(forget) => !forget.moves.is_empty(),
+        Command::ChangeSections(change) => change.needs_format_9(),
+        Command::Erasure(erasure) => match &erasure.step {
+            erasure::Step::Remove(targets) => targets.iter().any(|one| matches!(one, erasure::Target::Parts(_))),
+            _ => false,
+        },
+        Command::Recovery(recovery) => match &recovery.step {
+            RecoveryStep::Stage(_, all) => all.iter().any(|one| matches!(one, Difference::Section(_))),
+            _ => false,
+        },
         Command::Reviewed(_, command) => is_of_format_9(command),
         Command::MoveStep(step) => match &step.step {
-            Step::Import(chunk) => chunk
-                .rows
-                .iter()
-                .any(|row| matches!(row.key, TenantKey::Removal(RemovalKey::Moved(_)))),
+            Step::Import(chunk) => chunk.rows.iter().any(|row| match (&row.key, &row.row) {
+                (_, Some(Row::Section(section))) => section.needs_format_9(),
+                (TenantKey::Removal(key), _) => matches!(
+                    key,
+                    RemovalKey::Moved(_)
+                        | RemovalKey::ErasedParts(_)
+                        | RemovalKey::FolderImported(..)
+                        | RemovalKey::GuardsChanged
+                ),
+                _ => false,
+            }),
             _ => false,
         },
         _ => false,
@@ -156,7 +172,7 @@ fn has_extension(command: &Command) -> bool {
     let of_difference = |difference: &Difference| match difference {
         Difference::Put(record, _) => of_record(record),
         Difference::Version(_, version) => extension::is_in(&version.tags),
-        Difference::Remove(..) | Difference::Hide(_) | Difference::HideSpans(_) => false,
+        Difference::Remove(..) | Difference::Hide(_) | Difference::HideSpans(_) | Difference::Section(_) => false,
     };
     match command {
         Command::Reviewed(_, command) => has_extension(command),
@@ -244,6 +260,7 @@ fn is_of_format_3(action: &Action) -> bool {
         | Action::Hide(_)
         | Action::HideSpans(..)
         | Action::NoteMoves(_)
+        | Action::MarkParts(_)
         | Action::Erase { .. }
         | Action::Settle(_) => true,
     }

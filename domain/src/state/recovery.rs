@@ -9,6 +9,7 @@ use crate::graph::hidden::HiddenSpans;
 use crate::graph::memory::{Vector, Version};
 use crate::graph::record::Record;
 use crate::graph::removal::{HiddenPassages, Removal, RemovalKey, RemovedKind};
+use crate::graph::section::{ErasedParts, SectionRecord};
 use crate::graph::transcript::Session;
 use crate::state::forget::Watches;
 use crate::state::tables::{Row, TenantKey};
@@ -63,6 +64,8 @@ pub enum Difference {
     Hide(HiddenPassages),
     /// Needs format 8.
     HideSpans(HiddenSpans),
+    /// Needs format 9.
+    Section(Box<SectionRecord>),
 }
 
 impl Difference {
@@ -85,6 +88,12 @@ impl Difference {
             Self::Put(Record::Redirect(redirect), _) => (10, redirect.from.into(), 0),
             Self::Hide(passages) => (11, passages.turn.into(), 0),
             Self::HideSpans(hidden) => (12, hidden.turn.into(), 0),
+            // A section can have a row in each of several sources.
+            Self::Section(record) => (
+                13,
+                record.key.memory.into(),
+                (record.key.source ^ record.key.page) as u32,
+            ),
         }
     }
 
@@ -104,6 +113,7 @@ impl Difference {
                 }
                 Self::Version(_, version) => version.content.len() + version.note.len(),
                 Self::HideSpans(hidden) => 32 * hidden.spans.len(),
+                Self::Section(record) => 32 * record.row.place.units.len(),
                 Self::Put(..) | Self::Remove(..) | Self::Hide(_) => 0,
             }
     }
@@ -141,6 +151,8 @@ pub enum RemovalRow {
     Hidden(HiddenSpans),
     Watches(Watches),
     Moved(crate::federation::Move),
+    ErasedParts(ErasedParts),
+    Time(Millis),
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -15,10 +15,14 @@ pub struct ChangeSections {
     pub ended: Vec<Ending>,
     /// They go to the trash without the mark of a deletion, so a later import can bring them back.
     pub removed: Vec<MemoryId>,
-    /// Rows of sections that have no memory. `None` deletes one.
+    /// Rows of sections that have no memory, and the long digests of the others. `None` deletes one.
     pub rows: Vec<(SectionKey, Option<SectionRow>)>,
     /// The earlier batch that the removed sections join.
     pub batch: Option<u64>,
+    /// The source whose whole folder is being imported, which retention then spares. Needs format 9, like the following.
+    pub imported_folder: Option<u64>,
+    /// It stores text that was held.
+    pub is_release: bool,
 }
 
 impl ChangeSections {
@@ -31,6 +35,8 @@ impl ChangeSections {
             removed: Vec::new(),
             rows: Vec::new(),
             batch: None,
+            imported_folder: None,
+            is_release: false,
         }
     }
 
@@ -42,6 +48,18 @@ impl ChangeSections {
             + self.ended.len()
             + self.removed.len()
             + self.rows.len()
+            + self.imported_folder.is_some() as usize
+    }
+
+    pub fn needs_format_9(&self) -> bool {
+        let mut rows = self.rows.iter().filter_map(|(_, row)| row.as_ref());
+        self.imported_folder.is_some() || self.is_release || rows.any(SectionRow::needs_format_9)
+    }
+
+    /// Whether it only removes sections, or changes no memory at all. No quota or approval then stands in its way.
+    pub fn adds_nothing(&self) -> bool {
+        let notes = self.rows.len() + usize::from(self.imported_folder.is_some());
+        self.size() == self.removed.len() || (self.size() == notes && self.needs_format_9())
     }
 }
 

@@ -15,7 +15,7 @@ use waggle_domain::base::scope::name_key;
 use waggle_domain::graph::section::{named_source, page_of, unnamed_source};
 
 pub use markdown::compact;
-pub use page::{Page, Syntax, has_words, is_draft, is_page};
+pub use page::{Page, Syntax, has_words, is_converted, is_draft, is_page};
 
 /// The ID that every site derives from this name.
 pub fn derived_id(name: &str) -> MemoryId {
@@ -24,6 +24,10 @@ pub fn derived_id(name: &str) -> MemoryId {
 
 /// Longest name of a source.
 pub const SOURCE_NAME_BYTES_MAX: usize = 128;
+
+/// Why a file is not imported as one note.
+pub const HAS_ERASED_TEXT: &str =
+    "has text that was erased from a document, or is held there; import it with --documents, which leaves that out";
 
 /// Where an import's pages belong.
 #[derive(Clone, Debug, Default)]

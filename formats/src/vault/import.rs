@@ -47,7 +47,7 @@ pub struct Importer<'a> {
     base: Option<Base>,
     by_hash: BTreeMap<String, MemoryId>,
     notes: Vec<Note>,
-    /// The whole text of each document, by its path.
+    /// The whole text of each file that is no exported note, by its path.
     page_texts: BTreeMap<String, String>,
     held_bytes: usize,
     plan: Plan,
@@ -109,6 +109,30 @@ impl<'a> Importer<'a> {
             (super::original_path(&note.path).to_owned(), text)
         };
         pages.into_iter().map(file).collect()
+    }
+
+    /// The paths and texts of the files that would be stored whole, by their projects.
+    #[doc(hidden)]
+    pub fn whole_files(&self) -> BTreeMap<String, Vec<(String, String)>> {
+        let mut all = BTreeMap::<_, Vec<_>>::new();
+        for note in self.notes.iter().filter(|note| note.layout == Layout::Freeform) {
+            let text = self.page_texts.get(&note.path).cloned().unwrap_or_default();
+            let project = self.place(note.text("project").unwrap_or_default());
+            all.entry(project)
+                .or_default()
+                .push((super::original_path(&note.path).to_owned(), text));
+        }
+        all
+    }
+
+    /// Reports some of [`Self::whole_files`] as skipped, and imports nothing of them.
+    #[doc(hidden)]
+    pub fn leave_out(&mut self, paths: &BTreeSet<String>, why: &str) {
+        self.notes
+            .retain(|note| !paths.contains(super::original_path(&note.path)));
+        for path in paths {
+            self.skip(path, why);
+        }
     }
 
     /// What the files that were read must be compared with.
@@ -176,7 +200,7 @@ impl<'a> Importer<'a> {
         };
         match read(path, text) {
             Ok(note) => {
-                if note.is_document {
+                if note.is_document || note.layout == Layout::Freeform {
                     self.page_texts.insert(path.to_owned(), text.to_owned());
                 }
                 self.notes.push(note);

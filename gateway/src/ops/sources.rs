@@ -11,6 +11,7 @@ use crate::transfer::documents::{self, conflict_of};
 use crate::transfer::vault_report::VaultConflict;
 
 const PATH_BYTES_MAX: usize = 1_024;
+const READER_BYTES_MAX: usize = 128;
 const FILES_MAX: usize = 200;
 const KEYS_MAX: usize = 10_000;
 
@@ -62,6 +63,10 @@ pub(super) struct ImportPages {
     /// The `batch` of this import's last response
     batch: Batch,
     dry_run: bool,
+    /// With `folder`: this is no import of the whole folder, so retention does not spare the source for it
+    is_single_file: bool,
+    /// The list of pages had `nothing_to_take_over`, so new pages need no look at the whole project
+    skip_takeover: bool,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -78,8 +83,12 @@ struct GivenFile {
     path: Text<PATH_BYTES_MAX>,
     /// Markdown for a Word, OpenDocument or HTML file, and plain text for a PDF
     text: OptionalText<FILE_BYTES_MAX>,
-    /// When Git last saw it change
+    /// When it last changed, by Git or by its file system
     committed_at: Option<String>,
+    /// The name and version of the program that converted it. They must change whenever its output may
+    reader: Option<Text<READER_BYTES_MAX>>,
+    /// Store its held text too. If that may have been erased, this needs admin:write
+    release: Option<bool>,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -114,6 +123,8 @@ output! {
         unnamed_pages?: u32,
         /// With `source` and `folder`: the keys of pages in which somebody has corrected or pinned a section.
         corrected?: Vec<String>,
+        /// With `source` and `folder`: the project has no pages without a source, and no notes that were imported whole.
+        nothing_to_take_over?: bool,
     }
 
     pub(super) struct StoredPage {
@@ -144,6 +155,20 @@ output! {
         /// The batch of the trash that has the dropped sections.
         batch?: Option<u64>,
         dry_run: bool,
+        /// The cluster has data format 9, so it holds text where it cannot tell whether that was erased.
+        holds_text?: bool,
+    }
+
+    pub(super) struct HeldText {
+        /// `may_be_erased`, or `other_reader` if corrections cannot be found in what another converter made of the file.
+        reason: String,
+        needs_administrator: bool,
+        /// What a release adds to the page.
+        text: String,
+        /// This call has released it.
+        released?: bool,
+        /// Nothing of the page was changed, and a page that `renamed_from` names must stay.
+        keeps_page?: bool,
     }
 
     /// The counts are of sections.
@@ -168,6 +193,8 @@ output! {
         departed?: Vec<DepartedSection>,
         /// Those of `moved` that it takes.
         arrived?: Vec<DepartedSection>,
+        /// Text that is not stored until a person releases it.
+        held?: Option<HeldText>,
     }
 
     pub(super) struct DepartedSection {
@@ -257,6 +284,7 @@ impl Operation for ListPages {
         let mut output = Pages {
             pending_vectors: reply.pending_vectors,
             unnamed_pages: reply.unnamed_pages,
+            nothing_to_take_over: reply.has_nothing_to_take_over,
             corrected: reply.corrected.into_iter().map(key_text).collect(),
             ..Pages::default()
         };
@@ -313,7 +341,11 @@ impl Operation for ImportPages {
         if !self.source.source.0.trim().is_empty() {
             cx.caller.require(KeyScopes::GRAPH_READ)?;
         }
+        let holds_text = cx.active_format().await? >= FormatVersion::NINTH;
         let mut head = wire::ImportPagesRequest {
+            is_whole_folder: !self.is_single_file && !self.source.folder.0.is_empty(),
+            skips_takeover: self.skip_takeover,
+            is_administrator: cx.caller.scopes.contains(KeyScopes::ADMIN_WRITE),
             source: self.source.into_wire(cx).await?,
             missing: keys_of("missing", self.missing)?,
             modified_at: self.modified_at.map(|at| at.0),
@@ -336,6 +368,8 @@ impl Operation for ImportPages {
                 path: file.path.0,
                 text: file.text.0,
                 committed_at: committed_at.map_err(invalid)?.map(|at| at.0),
+                reader: file.reader.map(|reader| reader.0).unwrap_or_default(),
+                release: file.release == Some(true),
             });
         }
         let reply = Box::pin(documents::import(cx.app, cx.caller, &cx.call, head, &files)).await?;
@@ -356,12 +390,24 @@ impl Operation for ImportPages {
                 warnings: result.warnings,
                 departed: result.departed.iter().map(departed_section).collect(),
                 arrived: result.arrived.iter().map(departed_section).collect(),
+                held: result.held.map(|held| HeldText {
+                    reason: held.reason,
+                    needs_administrator: held.needs_administrator,
+                    text: if cx.caller.scopes.contains(KeyScopes::GRAPH_READ) {
+                        held.text
+                    } else {
+                        String::new()
+                    },
+                    released: held.is_released,
+                    keeps_page: held.keeps_page,
+                }),
             });
         }
         Ok(Reply::from(PagesImported {
             pages,
             batch: reply.batch,
             dry_run: self.dry_run,
+            holds_text,
         }))
     }
 }

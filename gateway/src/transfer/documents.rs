@@ -1,9 +1,10 @@
 //! Sends the pages of documents to the leader, which compares and stores them.
 
 use waggle_domain::cluster::meta::KeyScopes;
+use waggle_formats::vault::documents::HAS_ERASED_TEXT;
 use waggle_proto::wire::import_pages_reply::{Notice, Result as PageResult};
 use waggle_proto::wire::import_pages_request::File;
-use waggle_proto::wire::{ImportPagesReply, ImportPagesRequest};
+use waggle_proto::wire::{DocumentSource, ImportPagesReply, ImportPagesRequest};
 
 use super::vault_report::{VaultConflict, VaultImported};
 use crate::auth::Caller;
@@ -67,6 +68,41 @@ pub(crate) async fn import(
         results,
         batch: head.batch,
     })
+}
+
+/// The paths of those files that have text which an import of documents would keep out of the project.
+pub(super) async fn with_erased_text(
+    app: &App,
+    caller: &Caller,
+    call: &Call,
+    project: String,
+    files: Vec<(String, String)>,
+) -> Result<Vec<String>, Fault> {
+    let head = ImportPagesRequest {
+        source: Some(DocumentSource {
+            project,
+            ..DocumentSource::default()
+        }),
+        only_screens: true,
+        dry_run: true,
+        ..ImportPagesRequest::default()
+    };
+    let files = Vec::from_iter(files.into_iter().map(|(path, text)| File {
+        path,
+        text,
+        ..File::default()
+    }));
+    let results = match import(app, caller, call, head, &files).await {
+        Ok(reply) => reply.results,
+        // The project can have no documents, the cluster is too old to say, or the import is about to be refused anyway.
+        Err(fault) if fault.status < 429 || fault.status == 501 => Vec::new(),
+        Err(fault) => return Err(fault),
+    };
+    let refused = files
+        .into_iter()
+        .zip(results)
+        .filter(|(_, result)| result.refusal == HAS_ERASED_TEXT);
+    Ok(refused.map(|(file, _)| file.path).collect())
 }
 
 pub(crate) fn conflict_of(path: &str, notice: Notice) -> VaultConflict {

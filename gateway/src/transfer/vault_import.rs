@@ -62,6 +62,8 @@ pub(crate) async fn run(
         }),
         modified_at: options.notes.modified_at.map(|at| at.0),
         dry_run,
+        // A vault does not say whether it is a single file.
+        is_whole_folder: true,
         ..Default::default()
     };
     let Planned { plan, projects, pages } = Box::pin(vault_plan::plan(app, caller, call, source, options)).await?;

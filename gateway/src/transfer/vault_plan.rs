@@ -7,6 +7,7 @@ use waggle_domain::base::id::TenantId;
 use waggle_domain::base::owner::PersonId;
 use waggle_domain::governance::repositories::Repositories;
 use waggle_formats::graph::Graph;
+use waggle_formats::vault::documents::HAS_ERASED_TEXT;
 use waggle_formats::vault::{ArchiveLimits, Change, Importer, Plan, Reach, read_json, read_zip};
 use waggle_proto::wire::import_pages_request::File;
 
@@ -41,6 +42,8 @@ struct Files {
     options: Options,
     person: Option<PersonId>,
     list: Repositories,
+    /// The paths of the files that must not be stored whole.
+    with_erased_text: BTreeSet<String>,
 }
 
 impl Files {
@@ -65,10 +68,11 @@ impl Files {
         } else {
             Vec::new()
         };
+        importer.leave_out(&self.with_erased_text, HAS_ERASED_TEXT);
         let file = |(path, text)| File {
             path,
             text,
-            committed_at: None,
+            ..File::default()
         };
         Ok((importer, pages.into_iter().map(file).collect()))
     }
@@ -83,7 +87,8 @@ pub(super) async fn plan(
 ) -> Result<Planned, Fault> {
     options.notes.now = app.clock.wall();
     let is_refused = caller.is_unclaimed() && options.notes.project.is_none();
-    let files = Files {
+    let mut files = Files {
+        with_erased_text: BTreeSet::new(),
         tenant: caller.tenant.clone(),
         source,
         options,
@@ -96,7 +101,16 @@ pub(super) async fn plan(
     };
     // Only the files tell which projects they are for.
     let first = files.clone();
-    let reach = blocking(move || Ok(first.read(&Graph::default())?.0.reach())).await?;
+    let read = blocking(move || {
+        let graph = Graph::default();
+        let (importer, _) = first.read(&graph)?;
+        Ok((importer.reach(), importer.whole_files()))
+    });
+    let (reach, whole_files) = read.await?;
+    for (project, own) in whole_files {
+        let found = super::documents::with_erased_text(app, caller, call, project, own);
+        files.with_erased_text.extend(Box::pin(found).await?);
+    }
     let graph = Box::pin(graph_for(app, caller, call, &reach)).await?;
     blocking(move || {
         let (importer, pages) = files.read(&graph)?;

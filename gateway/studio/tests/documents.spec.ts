@@ -108,3 +108,22 @@ test("a member drops a file, and a reader learns where another is maintained", a
     await expect(list(page, "Documents").getByRole("link")).toHaveCount(2);
     await expect(page.getByRole("button", { name: /^(Add|Actions)/ })).toHaveCount(0);
 });
+
+test("an upload has its date, and text in the place of an erased row waits for an administrator", async ({ page, dev, tenant }) => {
+    const hana = await createKey(dev, tenant, ["graph:read", "graph:write", "admin:read", "admin:write"], "Hana");
+    const contacts = (row: string) => file("Contacts.md", `| Lead | Phone |\n|---|---|\n${row}\n| Priya Rao | 222 |\n`);
+    await signIn(page, hana, `#project=${project}`);
+    await upload(page, "Add documents", contacts("| Dmitri Volkov | 111 |"), file("Pets.md", "Dogs are welcome."));
+    await expect(list(page, "Documents").getByRole("listitem").first()).toContainText(/\d|just now|today/);
+    await hana.call("POST", "/api/admin/erasures", { text: "Dmitri Volkov" });
+
+    await upload(page, "Add documents", contacts("| Olga Berg | 444 |"));
+    await expect(outcomes(page)).toContainText(["Some text is held"]);
+    expect(await ask(hana, "phone of the lead")).not.toContain("Olga");
+    await button(page, "Show held text").click();
+    await expect(page.getByRole("dialog")).toContainText("Olga Berg");
+    await expectAccessible(page);
+    await button(page, "Store it").click();
+    await expect(outcomes(page)).toContainText(["Stored with its held text."]);
+    expect(await ask(hana, "phone of the lead")).toContain("Olga");
+});

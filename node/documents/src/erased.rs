@@ -3,19 +3,37 @@
 //! An erased section keeps its row, which has the digests of its units but no text. An erasure by text also flags each sentence, heading
 //! and tag that had the text, for the whole project. A unit that matches either is *withheld*: it belongs to no section, and is not stored.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_domain::base::removal_flag::RemovalFlag;
-use waggle_domain::graph::section::{Presence, SectionKey, SectionRow, mark_of_erased_text, page_of};
+use waggle_domain::graph::section::{SectionKey, SectionRow, digests, mark_of_erased_text, page_of, project_digest};
 use waggle_formats::vault::documents::Page;
-use waggle_formats::vault::documents::units::text_digest;
+use waggle_formats::vault::documents::units::{Units, heading_of, short_words, text_digest};
 
 use crate::import::Import;
 use crate::matching::Matching;
 use crate::report::{Notice, NoticeKind, PageReport};
-use crate::stored::{Correction, StoredSection, removal_by_person};
+use crate::stored::{Correction, StoredSection};
 
 impl Import<'_> {
+    /// Whether the project has ever had a document.
+    pub fn has_sections(&self) -> bool {
+        let mut projects = self.project_keys.iter().map(|key| project_digest(key));
+        projects.any(|project| !self.rows.first_sections(project, None, None, 1).is_empty())
+    }
+
+    /// Whether an import of this page into a new source would leave anything out. The file must then not be stored as one note.
+    pub fn has_erased_text(&self, page: &Page) -> bool {
+        let units = Units::of(page);
+        let mut matching = Matching::new(&units, Vec::new());
+        let report = &mut PageReport::default();
+        self.withhold_under_erased_headings(page, &mut matching, report);
+        self.add_erased_elsewhere(page, &mut matching);
+        self.follow_moved_sections(0, &mut matching, report);
+        self.withhold_erased(&mut matching, report);
+        matching.free().len() < units.all.len() || !self.doubtful_units(page, &matching).is_empty()
+    }
+
     /// A section repeats its headings, its table's header, its page's status and its source's name, and none of those is in a unit's
     /// digest. If one of them was erased, the units below it are withheld before anything can match them.
     pub(crate) fn withhold_under_erased_headings(
@@ -38,13 +56,22 @@ impl Import<'_> {
     pub(crate) fn add_erased_elsewhere(&self, page: &Page, matching: &mut Matching<'_>) {
         for (key, row) in self.erased_elsewhere() {
             let is_new = matching.stored.iter().all(|stored| stored.id != key.memory);
-            if is_new && key.page == page_of(&page.file, row.is_named) {
-                matching
-                    .stored
-                    .extend(StoredSection::of_row(self.rows, *key, row, self.now));
+            if is_new && key.page == page_of(&page.file, row.is_named) && self.is_same_page(*key, row, matching.units) {
+                matching.add(StoredSection::of_row(self.rows, *key, row, self.now));
             }
         }
         matching.match_unchanged();
+    }
+
+    /// Many folders have a `README.md`. Another source's page is this one only if they share a sentence, or the erased section's heading.
+    fn is_same_page(&self, key: SectionKey, row: &SectionRow, units: &Units) -> bool {
+        let own = BTreeSet::from_iter(units.all.iter().map(|unit| short_words(unit.short)));
+        let rows = self
+            .rows
+            .first_sections(key.project, Some(key.source), Some(key.page), usize::MAX);
+        let mut theirs = rows.iter().flat_map(|(_, row)| &row.place.units);
+        let has_heading = row.place.heading != heading_of("") && units.headings.contains(&row.place.heading);
+        !self.has_format_9() || has_heading || theirs.any(|short| own.contains(&short_words(*short)))
     }
 
     /// Withholds what the file still has of each erased section that it has changed.
@@ -55,7 +82,7 @@ impl Import<'_> {
         let waiting = matching.unsettled().into_iter().map(|index| &matching.stored[index]);
         let live = waiting.filter(|stored| stored.is_live() && !stored.is_of_format_7);
         let still_stored = BTreeSet::from_iter(
-            live.flat_map(|stored| &stored.place.units)
+            live.flat_map(|stored| &stored.digests)
                 .map(|digest| text_digest(*digest)),
         );
         for index in matching.unsettled() {
@@ -66,9 +93,9 @@ impl Import<'_> {
                 continue;
             }
             let id = stored.id;
-            let mut units = matching.remains_of(&stored.place.units);
-            let is_whole = units.len() == stored.place.units.len()
-                && stored.place.units.iter().all(|digest| matching.has(*digest));
+            let mut units = matching.remains_of(&stored.digests);
+            let is_whole =
+                units.len() == stored.digests.len() && stored.digests.iter().all(|digest| matching.has(*digest));
             // A peer may have erased the section and stored its harmless sentences again. That peer had the flags, so those sentences stay.
             units.retain(|unit| !still_stored.contains(&text_digest(matching.units.all[*unit].digest)));
             if !units.is_empty() && (is_whole || !self.rows.has_flag(RemovalFlag::SectionSearched(id))) {
@@ -78,32 +105,55 @@ impl Import<'_> {
         }
         let units = matching.units;
         let mut marked = matching.free();
-        marked.retain(|unit| self.is_marked(units.text(*unit)));
+        marked.retain(|unit| {
+            self.are_words_marked(digests::words_in(units.all[*unit].digest))
+                || self.is_marked_by_format_8(units.text(*unit))
+        });
         withhold_marked(&marked, matching, report);
     }
 
-    /// The erased sections of the project's other sources. If all of a source is erased, it went with its importer, which says nothing
+    /// The erased sections of the project's other sources. If all of a source is erased by name, it went with its importer, which says nothing
     /// about its text, so it is left out.
     pub(crate) fn erased_elsewhere(&self) -> &[(SectionKey, SectionRow)] {
         self.erased_elsewhere.get_or_init(|| {
-            let mut all = Vec::new();
-            let is_erased = |(key, row): &&(SectionKey, SectionRow)| {
-                row.presence != Presence::Live && removal_by_person(self.rows, key.memory) == Some(Correction::Erased)
-            };
-            let rows = self.rows.sections(&self.project, None, None);
-            for source in rows.chunk_by(|(a, _), (b, _)| a.source == b.source) {
-                let erased = Vec::from_iter(source.iter().filter(is_erased).cloned());
-                if source[0].0.source != self.source.digest() && erased.len() < source.len() {
-                    all.extend(erased);
-                }
+            let mut by_source = BTreeMap::<_, Vec<_>>::new();
+            for (key, row) in self.guards().erased.iter().filter(|(key, _)| !self.is_own(*key)) {
+                by_source
+                    .entry((key.project, key.source))
+                    .or_default()
+                    .push((*key, row.clone()));
             }
-            all
+            by_source.retain(|(project, source), erased| {
+                let is_copy = *source == self.source.digest();
+                let is_by_text = erased
+                    .iter()
+                    .any(|(key, _)| self.rows.erased_parts(key.memory).is_some());
+                is_copy
+                    || is_by_text
+                    || self
+                        .rows
+                        .first_sections(*project, Some(*source), None, erased.len() + 1)
+                        .len()
+                        > erased.len()
+            });
+            by_source.into_values().flatten().collect()
         })
     }
 
-    /// Whether an erasure by text has flagged this sentence, heading or tag.
+    /// Whether an erasure by text has flagged this heading or tag.
     pub(crate) fn is_marked(&self, text: &str) -> bool {
-        !text.is_empty() && self.rows.has_flag_key(mark_of_erased_text(&self.project, text))
+        let words = || digests::of_words(&digests::without_markup(text));
+        !text.is_empty() && (self.are_words_marked(words()) || self.is_marked_by_format_8(text))
+    }
+
+    pub(crate) fn are_words_marked(&self, words: u64) -> bool {
+        let mut projects = self.project_keys.iter().map(|key| project_digest(key));
+        projects.any(|project| self.rows.has_flag(RemovalFlag::WordsErased(project, words)))
+    }
+
+    fn is_marked_by_format_8(&self, text: &str) -> bool {
+        let mut marks = self.project_keys.iter().map(|key| mark_of_erased_text(key, text));
+        marks.any(|mark| self.rows.has_flag_key(mark))
     }
 }
 

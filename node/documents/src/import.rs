@@ -1,18 +1,22 @@
 //! One import's view of a source, and the steps from a page to its plan.
 
 use std::cell::OnceCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
+use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{MemoryId, Principal, TenantId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::removal::RemovalCause;
-use waggle_domain::graph::section::{SectionKey, SectionRow};
+use waggle_domain::graph::section::{Presence, SectionKey, SectionRow, project_digest};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::vault::documents::units::Units;
 use waggle_formats::vault::documents::{Page, Source};
 
+use crate::guards::Guards;
+use crate::held::Release;
 use crate::matching::Matching;
-use crate::report::{MovedSection, PagePlan, PageReport};
+use crate::report::{Held, MovedSection, PagePlan, PageReport};
 use crate::stored::{Correction, StoredSection};
 use crate::takeover::{self, Takeover};
 use crate::writes;
@@ -24,6 +28,9 @@ pub struct Import<'a> {
     pub(crate) rows: TenantRows<'a>,
     pub(crate) source: &'a Source,
     pub(crate) project: String,
+    pub(crate) project_digest: u64,
+    /// The keys of all names of the project under which it has anything, sorted.
+    pub(crate) project_keys: Vec<String>,
     pub(crate) author: &'a Principal,
     pub(crate) now: Millis,
     /// The stored pages whose files the folder no longer has. A new page may be one of these under another name.
@@ -33,30 +40,46 @@ pub struct Import<'a> {
     pub moved: BTreeSet<MovedSection>,
     /// When the file was last changed. Without a source's name, an outdated copy of a file must not end a section that was imported since.
     pub modified_at: Option<Millis>,
+    /// For the next page that is planned.
+    pub release: Release,
+    /// The importer has seen that the project has nothing to take over, which saves reading all of it.
+    pub skips_takeover: bool,
     /// The stored sections that an earlier page of this import has taken, and that no other page may take too.
     pub(crate) claimed: BTreeSet<MemoryId>,
     /// The sections that a note had replaced, and whose files have changed in this import.
     pub(crate) overruled: BTreeSet<MemoryId>,
     /// These read much of the project, so they are loaded only when a page that has changed needs them.
     source_rows: OnceCell<Vec<(SectionKey, SectionRow)>>,
+    departed_rows: OnceCell<BTreeMap<SectionKey, SectionRow>>,
+    guards: OnceCell<Arc<Guards>>,
     pub(crate) erased_elsewhere: OnceCell<Vec<(SectionKey, SectionRow)>>,
     pub(crate) takeover: takeover::Cache,
 }
 
 impl<'a> Import<'a> {
     pub fn new(rows: TenantRows<'a>, source: &'a Source, author: &'a Principal, now: Millis) -> Self {
+        let project = source.project_key();
+        let mut project_keys = rows.other_names(&project);
+        project_keys.push(project.clone());
+        project_keys.sort();
         Self {
             rows,
             source,
-            project: source.project_key(),
+            project_digest: project_digest(&project),
+            project_keys,
+            project,
             author,
             now,
             missing: BTreeSet::new(),
             moved: BTreeSet::new(),
             modified_at: None,
+            release: Release::Nobody,
+            skips_takeover: false,
             claimed: BTreeSet::new(),
             overruled: BTreeSet::new(),
             source_rows: OnceCell::new(),
+            departed_rows: OnceCell::new(),
+            guards: OnceCell::new(),
             erased_elsewhere: OnceCell::new(),
             takeover: takeover::Cache::default(),
         }
@@ -69,6 +92,52 @@ impl<'a> Import<'a> {
     pub(crate) fn source_rows(&self) -> &[(SectionKey, SectionRow)] {
         self.source_rows
             .get_or_init(|| self.rows.sections(&self.project, Some(self.source.digest()), None))
+    }
+
+    /// The rows of the missing pages, and of those from which a section has moved.
+    pub(crate) fn departed_rows(&self) -> &BTreeMap<SectionKey, SectionRow> {
+        self.departed_rows.get_or_init(|| {
+            let mut pages = self.missing.clone();
+            pages.extend(self.moved.iter().map(|moved| moved.page));
+            pages.into_iter().flat_map(|page| self.page_rows(page)).collect()
+        })
+    }
+
+    pub(crate) fn page_rows(&self, page: u64) -> Vec<(SectionKey, SectionRow)> {
+        self.rows
+            .sections(&self.project, Some(self.source.digest()), Some(page))
+    }
+
+    pub(crate) fn guards(&self) -> &Guards {
+        self.guards
+            .get_or_init(|| Arc::new(Guards::of(self.rows, &self.project_keys, self.now)))
+    }
+
+    /// Uses the guards that an earlier request has read, unless they have changed.
+    pub fn reuse_guards(&mut self, guards: &Arc<Guards>) {
+        if guards.are_current(self.rows, &self.project_keys) {
+            self.guards = OnceCell::from(Arc::clone(guards));
+        }
+    }
+
+    /// `None` if no page has needed them.
+    pub fn used_guards(&self) -> Option<&Arc<Guards>> {
+        self.guards.get()
+    }
+
+    /// Whether rows have long digests, and text is held.
+    pub(crate) fn has_format_9(&self) -> bool {
+        self.rows.format() >= FormatVersion::NINTH
+    }
+
+    /// The rows of a page that tell an import nothing. Once the page is imported again, an erasure finds its text there.
+    pub(crate) fn spent_rows(&self, page: u64) -> Vec<SectionKey> {
+        let mut rows = self.page_rows(page);
+        rows.retain(|(key, row)| {
+            matches!(row.presence, Presence::Cleared | Presence::Gone)
+                && StoredSection::of_row(self.rows, *key, row, self.now).is_none()
+        });
+        rows.into_iter().map(|(key, _)| key).collect()
     }
 
     /// Compares one file with what is stored of it, in the four steps of the design note, and returns the commands that make them agree.
@@ -101,14 +170,26 @@ impl<'a> Import<'a> {
             sections.match_unchanged();
         }
 
+        // What cannot be told from erased text waits for a person.
+        if self.has_format_9() {
+            self.hold(page, &mut sections, &mut report)?;
+        }
+        self.claimed.extend(sections.stored.iter().map(|stored| stored.id));
+        if report.held.as_ref().is_some_and(Held::keeps_page) {
+            report.notices.clear();
+            report.arrived.clear();
+            let commands = Vec::new();
+            return Ok(PagePlan { commands, report });
+        }
+
         // 3. What remains is new text, which is divided into sections.
         sections.group_new_text();
 
-        // 4. Each of those may revise a stored section that is still unmatched. In a named source, an erased one is never revised.
-        let is_named = self.source.is_named();
-        sections.match_revised(|stored| !is_named || stored.correction != Some(Correction::Erased));
+        // 4. Each of those may revise a stored section that is still unmatched. An erased one is never revised, but before format 9
+        // that is how an import without a source keeps its new text out.
+        let revises_erased = !self.source.is_named() && !self.has_format_9();
+        sections.match_revised(|stored| revises_erased || stored.correction != Some(Correction::Erased));
 
-        self.claimed.extend(sections.stored.iter().map(|stored| stored.id));
         Ok(writes::plan(self, page, &sections, &takeover.whole_notes, report))
     }
 

@@ -6,12 +6,13 @@ use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::{MemoryAttributes, Provenance};
 use waggle_domain::graph::memory::Memory;
-use waggle_domain::graph::section::{Presence, SectionLocation, page_of, unnamed_source};
+use waggle_domain::graph::section::{Presence, SectionKey, SectionLocation, SectionRow, page_of, unnamed_source};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::vault::document_path;
 use waggle_formats::vault::documents::Source;
 use waggle_formats::vault::documents::format_7::{Origin, digest};
 
+use crate::names::copies;
 use crate::stored::StoredSection;
 
 /// Where a page without a source was imported from.
@@ -125,21 +126,22 @@ pub struct Inventory {
     pub pages: BTreeMap<u64, StoredPage>,
     /// The project's pages from other folders that have no source.
     pub unnamed_pages: usize,
+    /// With a name and a folder: an import would find nothing to take over.
+    pub has_nothing_to_take_over: bool,
 }
 
 impl Inventory {
     /// With a folder, it includes what a named source would take over from that. With neither, it has all pages without a source.
     pub fn of(rows: TenantRows<'_>, source: &Source) -> Self {
-        let mut inventory = Self::default();
-        for (key, row) in rows.sections(&source.project_key(), Some(source.digest()), None) {
-            let page = inventory.pages.entry(key.page).or_default();
-            if row.presence == Presence::Live {
-                page.date = page.date.max(row.place.date);
-                page.sections.push(key.memory);
+        let mut inventory = Self {
+            has_nothing_to_take_over: source.is_named() && !source.folder.is_empty(),
+            ..Self::default()
+        };
+        for copy in copies(rows, source) {
+            inventory.add_rows(rows.sections(&copy.project_key(), Some(copy.digest()), None));
+            if copy.is_named() != copy.folder.is_empty() {
+                inventory.add_unindexed(Survey::of(rows, &copy), &copy);
             }
-        }
-        if source.is_named() != source.folder.is_empty() {
-            inventory.add_unindexed(Survey::of(rows, source), source);
         }
         for page in inventory.pages.values_mut() {
             if let Some(first) = page.sections.first().and_then(|id| rows.memory(*id)) {
@@ -154,7 +156,35 @@ impl Inventory {
         inventory
     }
 
+    /// The live sections of some pages. The whole source is read only for a page that has no rows, as one from before format 8.
+    pub fn sections_of(rows: TenantRows<'_>, source: &Source, pages: &[u64]) -> Vec<MemoryId> {
+        let mut inventory = Self::default();
+        for copy in copies(rows, source) {
+            for page in pages {
+                inventory.add_rows(rows.sections(&copy.project_key(), Some(copy.digest()), Some(*page)));
+            }
+        }
+        if source.is_named() != source.folder.is_empty() && pages.iter().any(|page| !inventory.pages.contains_key(page))
+        {
+            inventory = Self::of(rows, source);
+        }
+        let found = pages.iter().filter_map(|key| inventory.pages.remove(key));
+        found.flat_map(|page| page.sections).collect()
+    }
+
+    fn add_rows(&mut self, rows: Vec<(SectionKey, SectionRow)>) {
+        for (key, row) in rows {
+            let page = self.pages.entry(key.page).or_default();
+            if row.presence == Presence::Live {
+                page.date = page.date.max(row.place.date);
+                page.sections.push(key.memory);
+            }
+        }
+    }
+
     fn add_unindexed(&mut self, survey: Survey, source: &Source) {
+        self.has_nothing_to_take_over &=
+            survey.unindexed.is_empty() && survey.unnamed.is_empty() && survey.whole_notes.is_empty();
         for (key, ids) in survey.unindexed {
             self.pages.entry(key).or_default().sections.extend(ids);
         }
@@ -188,7 +218,11 @@ impl Inventory {
 /// The pages in which somebody has corrected or pinned a section.
 pub fn corrected_pages(rows: TenantRows<'_>, source: &Source, now: Millis) -> BTreeSet<u64> {
     let mut pages = BTreeSet::new();
-    for (key, row) in rows.sections(&source.project_key(), Some(source.digest()), None) {
+    let copies = copies(rows, source);
+    for (key, row) in copies
+        .iter()
+        .flat_map(|copy| rows.sections(&copy.project_key(), Some(copy.digest()), None))
+    {
         if StoredSection::of_row(rows, key, &row, now).is_some_and(|stored| stored.has_correction_to_keep()) {
             pages.insert(key.page);
         }
@@ -203,10 +237,14 @@ pub struct StoredSource {
     pub sections: usize,
 }
 
-/// The sources of a project that have a name.
+/// The sources that have a name, under all names of a project.
 pub fn sources(rows: TenantRows<'_>, project_key: &str) -> Vec<StoredSource> {
     let mut live = rows.sections(project_key, None, None);
+    for other in rows.other_names(project_key) {
+        live.extend(rows.sections(&other, None, None));
+    }
     live.retain(|(_, row)| row.is_named && row.presence == Presence::Live);
+    live.sort_by_key(|(key, _)| (key.source, key.page));
     let mut all = Vec::new();
     for own in live.chunk_by(|(a, _), (b, _)| a.source == b.source) {
         if let Some(first) = rows.memory(own[0].0.memory) {

@@ -32,7 +32,7 @@
 //! [`Import::plan`] takes four steps:
 //!
 //! 1. The file still has B's imported sentence, so B is unchanged, and keeps the colleague's edit.
-//! 2. None of the other three sentences was erased, or has come from another page.
+//! 2. None of the other three sentences was erased, may have been, or has come from another page.
 //! 3. Those sentences have different headings, so they make three sections.
 //! 4. The first is under A's heading, so it revises A. The other two stand where C stood, under headings that are new, so the one that
 //!    shares more words with C revises C. Neither shares any, so that is the first. The last is new.
@@ -49,16 +49,22 @@
 //! and its correction. A section that has moved and also changed counts as new text, so its correction ends (`moves.rs`).
 
 mod erased;
+mod guards;
+mod held;
 mod import;
 mod inventory;
 mod matching;
 mod moves;
+mod names;
 mod report;
 mod stored;
 mod takeover;
 mod writes;
 
+pub use guards::Guards;
+pub use held::Release;
 pub use import::Import;
 pub use inventory::{Inventory, StoredPage, StoredSource, corrected_pages, sources};
-pub use report::{MovedSection, Notice, NoticeKind, PagePlan, PageReport};
-pub use writes::{as_section, removals};
+pub use names::{copies, plan_page};
+pub use report::{Held, HoldReason, MovedSection, Notice, NoticeKind, PagePlan, PageReport};
+pub use writes::{as_section, note_of_folder, removals};

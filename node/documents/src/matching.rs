@@ -7,6 +7,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use waggle_domain::graph::section::SectionLocation;
 use waggle_formats::vault::documents::units::{Units, spellings, text_digest};
 
 use crate::stored::{Correction, StoredSection};
@@ -27,7 +28,7 @@ pub(crate) struct Slot {
 enum Use {
     Free,
     Taken,
-    /// It was erased, and is in no section.
+    /// It was erased or is held, and is in no section.
     Withheld,
 }
 
@@ -35,11 +36,13 @@ pub(crate) struct Matching<'a> {
     pub(crate) units: &'a Units,
     pub(crate) stored: Vec<StoredSection>,
     pub(crate) slots: Vec<Slot>,
+    /// The units that wait for a person, in their order.
+    pub(crate) held: Vec<usize>,
     /// The stored sections that have a slot, or need none.
     settled: BTreeSet<usize>,
     uses: Vec<Use>,
     /// The units by the digest of their text.
-    by_text: BTreeMap<u64, Vec<usize>>,
+    by_text: BTreeMap<u128, Vec<usize>>,
 }
 
 impl<'a> Matching<'a> {
@@ -48,14 +51,33 @@ impl<'a> Matching<'a> {
         for (number, unit) in units.all.iter().enumerate() {
             by_text.entry(text_digest(unit.digest)).or_default().push(number);
         }
-        Self {
+        let mut matching = Self {
             units,
-            stored,
+            stored: Vec::new(),
             slots: Vec::new(),
+            held: Vec::new(),
             settled: BTreeSet::new(),
             uses: vec![Use::Free; units.all.len()],
             by_text,
+        };
+        matching.add(stored);
+        matching
+    }
+
+    /// Adds sections with which the file is compared.
+    pub(crate) fn add(&mut self, sections: impl IntoIterator<Item = StoredSection>) {
+        for mut stored in sections {
+            stored.digests = self.digests_of(&stored.place, &stored.digests);
+            self.stored.push(stored);
         }
+    }
+
+    /// A section's long digests, which are `known` unless it was imported before format 9, or at another site.
+    pub(crate) fn digests_of(&self, place: &SectionLocation, known: &[u128]) -> Vec<u128> {
+        if known.len() == place.units.len() {
+            return known.to_vec();
+        }
+        self.units.lengthen(place)
     }
 
     /// Whether every stored section is only a row, or there is none.
@@ -76,16 +98,25 @@ impl<'a> Matching<'a> {
     }
 
     /// Whether the page has a unit with this text.
-    pub(crate) fn has(&self, digest: u64) -> bool {
+    pub(crate) fn has(&self, digest: u128) -> bool {
         self.by_text.contains_key(&text_digest(digest))
     }
 
     /// The units that have the words of this digest, whatever their emphasis, punctuation and case.
-    pub(crate) fn alike(&self, digest: u64) -> impl Iterator<Item = usize> {
+    pub(crate) fn alike(&self, digest: u128) -> impl Iterator<Item = usize> {
         self.by_text
             .range(spellings(digest))
             .flat_map(|(_, units)| units)
             .copied()
+    }
+
+    /// Whether the page has a unit with these words.
+    pub(crate) fn has_alike(&self, digest: u128) -> bool {
+        self.alike(digest).next().is_some()
+    }
+
+    pub(crate) fn is_withheld(&self, unit: usize) -> bool {
+        self.uses[unit] == Use::Withheld
     }
 
     /// The indexes of the stored sections that have no slot yet.
@@ -97,7 +128,7 @@ impl<'a> Matching<'a> {
 
     /// Gives these units to a section that is not among the stored ones yet.
     pub(crate) fn assign(&mut self, units: Vec<usize>, stored: StoredSection) {
-        self.stored.push(stored);
+        self.add([stored]);
         self.take(units, Some(self.stored.len() - 1));
     }
 
@@ -113,7 +144,9 @@ impl<'a> Matching<'a> {
     /// the section's own heading is tried first.
     pub(crate) fn match_unchanged(&mut self) {
         let mut waiting = self.unsettled();
-        waiting.retain(|index| !self.stored[*index].is_of_format_7);
+        waiting.retain(|index| {
+            !self.stored[*index].is_of_format_7 && self.stored[*index].correction != Some(Correction::Held)
+        });
         // Two stored sections can have the same text: one was merged into its twin, or a peer erased one and stored a clean copy. The
         // live one must get the text, so merged and erased sections choose last.
         waiting.sort_by_key(|index| {
@@ -127,20 +160,41 @@ impl<'a> Matching<'a> {
         for needs_heading in [true, false] {
             let mut after = 0;
             for index in &waiting {
-                let place = &self.stored[*index].place;
+                let StoredSection { place, digests, .. } = &self.stored[*index];
                 let heading = Some(place.heading).filter(|_| needs_heading);
                 if !self.settled.contains(index)
-                    && let Some(run) = self.find(&place.units, heading, after)
+                    && let Some(run) = self.find(digests, heading, after)
                 {
                     after = run[run.len() - 1];
                     self.take(run, Some(*index));
                 }
             }
         }
+        for index in waiting {
+            self.prefer_to_plain_twin(index);
+        }
+    }
+
+    /// After a clear, an import and the clear's undo, a page has each section twice. The one that somebody has corrected stays.
+    fn prefer_to_plain_twin(&mut self, index: usize) {
+        let corrected = &self.stored[index];
+        if self.settled.contains(&index) || !corrected.is_live() || corrected.is_plain() {
+            return;
+        }
+        for slot in &mut self.slots {
+            let is_twin =
+                |twin: &mut usize| self.stored[*twin].is_plain() && self.stored[*twin].digests == corrected.digests;
+            if let Some(twin) = slot.stored.take_if(is_twin) {
+                slot.stored = Some(index);
+                self.settled.remove(&twin);
+                self.settled.insert(index);
+                return;
+            }
+        }
     }
 
     /// Free units with these digests that follow each other, from `after` on if there are any.
-    pub(crate) fn find(&self, digests: &[u64], heading: Option<u64>, after: usize) -> Option<Vec<usize>> {
+    pub(crate) fn find(&self, digests: &[u128], heading: Option<u64>, after: usize) -> Option<Vec<usize>> {
         let starts = self.by_text.get(&text_digest(*digests.first()?))?;
         let (earlier, later) = starts.split_at(starts.partition_point(|start| *start < after));
         let all = &self.units.all;
@@ -164,7 +218,7 @@ impl<'a> Matching<'a> {
     }
 
     /// A free unit for each of these digests whose words the page still has, in whatever order.
-    pub(crate) fn remains_of(&self, digests: &[u64]) -> Vec<usize> {
+    pub(crate) fn remains_of(&self, digests: &[u128]) -> Vec<usize> {
         let mut found: Vec<usize> = Vec::new();
         for digest in digests {
             let equal = self.alike(*digest);
@@ -186,7 +240,10 @@ impl<'a> Matching<'a> {
     /// Divides the free units into new slots, and sorts all slots into the file's order.
     pub(crate) fn group_new_text(&mut self) {
         // While a stored section is unmatched, a gap may be that section's new text, and must not be added to a neighbour.
-        let has_only_additions = self.unsettled().iter().all(|index| self.stored[*index].is_rewritten());
+        let has_only_additions = self
+            .unsettled()
+            .iter()
+            .all(|index| !self.stored[*index].may_be_revised());
         let mut ends = BTreeMap::new();
         for (number, slot) in self.slots.iter().enumerate() {
             if slot.stored.is_some_and(|index| self.stored[index].is_plain()) {
@@ -229,7 +286,7 @@ impl<'a> Matching<'a> {
     /// Finds for each new slot the stored section that it revises, among those that `may_pair`. Shared sentences decide first, and then the
     /// position.
     pub(crate) fn match_revised(&mut self, may_pair: impl Fn(&StoredSection) -> bool) {
-        let is_open = |index: &usize| !self.stored[*index].is_rewritten() && may_pair(&self.stored[*index]);
+        let is_open = |index: &usize| self.stored[*index].may_be_revised() && may_pair(&self.stored[*index]);
         let mut open = BTreeSet::from_iter(self.unsettled().into_iter().filter(is_open));
         self.pair_by_units(&open);
         self.pair_by_place(&open, true);
@@ -247,9 +304,13 @@ impl<'a> Matching<'a> {
 
     /// Pairs each slot with the stored section of which it has most units. A sentence that several sections have does not count.
     fn pair_by_units(&mut self, open: &BTreeSet<usize>) {
-        let mut holders = BTreeMap::<u64, BTreeSet<usize>>::new();
+        let mut holders = BTreeMap::<u128, BTreeSet<usize>>::new();
         for (index, stored) in self.stored.iter().enumerate() {
-            for digest in &stored.place.units {
+            for digest in stored
+                .digests
+                .iter()
+                .filter(|_| stored.correction != Some(Correction::Held))
+            {
                 holders.entry(text_digest(*digest)).or_default().insert(index);
             }
         }

@@ -10,7 +10,7 @@ use crate::report::{MovedSection, Notice, NoticeKind, PageReport};
 use crate::stored::{Correction, StoredSection};
 
 /// Under another heading, a shorter text may be in two pages by chance, like "None."
-const DISTINCT_BYTES_MIN: usize = 40;
+pub(crate) const DISTINCT_BYTES_MIN: usize = 40;
 
 impl Import<'_> {
     /// A file without live sections may be a missing file under a new name. It then continues that page's sections.
@@ -20,28 +20,31 @@ impl Import<'_> {
         }
         report.renamed_from = self.renamed_from(matching);
         if let Some(old) = report.renamed_from {
-            matching.stored.extend(self.stored_sections(self.source.digest(), old));
+            matching.add(self.stored_sections(self.source.digest(), old));
         }
     }
 
     /// The missing page that shares most units with this file, if those are at least half of each.
     fn renamed_from(&self, matching: &Matching<'_>) -> Option<u64> {
-        if self.missing.is_empty() {
-            return None;
+        let mut related = BTreeSet::new();
+        for (key, row) in self.departed_rows() {
+            if self.missing.contains(&key.page)
+                && matching
+                    .digests_of(&row.place, &row.digests)
+                    .into_iter()
+                    .any(|digest| matching.has(digest))
+            {
+                related.insert(key.page);
+            }
         }
         let mut best = None;
-        for rows in self.source_rows().chunk_by(|(a, _), (b, _)| a.page == b.page) {
-            let page = rows[0].0.page;
-            let digests = || rows.iter().flat_map(|(_, row)| &row.place.units);
-            if !self.missing.contains(&page) || !digests().any(|digest| matching.has(*digest)) {
-                continue;
-            }
+        for page in related {
             let stored = self.stored_sections(self.source.digest(), page);
             let current = stored.iter().filter(|stored| !stored.is_rewritten());
             let old = BTreeSet::from_iter(
                 current
-                    .flat_map(|stored| &stored.place.units)
-                    .map(|digest| text_digest(*digest)),
+                    .flat_map(|stored| matching.digests_of(&stored.place, &stored.digests))
+                    .map(text_digest),
             );
             let shared = old.iter().filter(|digest| matching.has(**digest)).count();
             let size = old.len().max(matching.distinct_units());
@@ -63,13 +66,16 @@ impl Import<'_> {
     /// and reports that the correction ended. If the old page's file is missing, the whole page goes to the trash without that notice.
     pub(crate) fn follow_moved_sections(&self, page: u64, matching: &mut Matching<'_>, report: &mut PageReport) {
         let own = BTreeSet::from_iter(matching.stored.iter().map(|stored| stored.id));
-        for (key, row) in self.source_rows().iter().chain(self.erased_elsewhere()) {
+        let erased = self
+            .guards()
+            .erased
+            .iter()
+            .filter(|(key, _)| self.is_own(*key) && !self.departed_rows().contains_key(key));
+        let erased = erased.chain(self.erased_elsewhere()).map(|(key, row)| (key, row));
+        for (key, row) in self.departed_rows().iter().chain(erased) {
             let is_missing = self.missing.contains(&key.page);
-            let is_here = row
-                .place
-                .units
-                .iter()
-                .all(|digest| matching.alike(*digest).next().is_some());
+            let digests = matching.digests_of(&row.place, &row.digests);
+            let is_here = digests.iter().all(|digest| matching.has_alike(*digest));
             if key.page == page || !is_here || own.contains(&key.memory) {
                 continue;
             }
@@ -86,21 +92,22 @@ impl Import<'_> {
             if self.moved.contains(&MovedSection::of(*key))
                 && stored.has_correction_to_keep()
                 && !self.claimed.contains(&stored.id)
-                && let Some(run) = matching.find(&row.place.units, None, 0)
+                && let Some(run) = matching.find(&digests, None, 0)
                 && is_distinct(&run)
             {
                 matching.assign(run, stored);
                 report.arrived.push(MovedSection::of(*key));
             } else if stored.correction == Some(Correction::Erased) {
-                let units = matching.remains_of(&row.place.units);
+                let units = matching.remains_of(&digests);
                 if units.len() == row.place.units.len() && (is_missing || is_distinct(&units)) {
                     matching.withhold(&units);
                     report.notices.push(Notice::new(NoticeKind::Withheld, Some(stored.id)));
                 }
             } else if is_missing
                 && !stored.is_plain()
+                && stored.correction != Some(Correction::Held)
                 && !self.claimed.contains(&stored.id)
-                && let Some(run) = matching.find(&row.place.units, None, 0)
+                && let Some(run) = matching.find(&digests, None, 0)
             {
                 matching.assign(run, stored);
             }

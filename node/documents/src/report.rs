@@ -68,6 +68,56 @@ impl MovedSection {
     }
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HoldReason {
+    /// The text is left out, and the rest of the page is imported.
+    MayBeErased,
+    /// Corrections could not be found in what another converter made of the file, so the stored page stays.
+    OtherReader,
+}
+
+impl HoldReason {
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::MayBeErased => "may_be_erased",
+            Self::OtherReader => "other_reader",
+        }
+    }
+}
+
+/// Text of a page that waits for a person.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Held {
+    pub reason: HoldReason,
+    pub needs_administrator: bool,
+    pub text: String,
+    /// This import stores it.
+    pub is_released: bool,
+}
+
+impl Held {
+    /// Whether the import changes nothing of the page.
+    pub fn keeps_page(&self) -> bool {
+        self.reason == HoldReason::OtherReader && !self.is_released
+    }
+
+    /// Clients of earlier releases show only this.
+    pub(crate) fn warning(&self) -> String {
+        let what = match self.reason {
+            HoldReason::MayBeErased => "some text is held and not stored, because it may be what somebody has erased",
+            HoldReason::OtherReader => {
+                "the page is held and stays as it is, because it was converted differently before, and what was corrected or erased in it cannot be found again"
+            }
+        };
+        let who = if self.needs_administrator {
+            "an administrator"
+        } else {
+            "whoever may import it"
+        };
+        format!("{what}; {who} can see and release it with `waggle import --documents --release PAGE`")
+    }
+}
+
 /// The counts are of sections.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PageReport {
@@ -84,6 +134,7 @@ pub struct PageReport {
     pub departed: Vec<MovedSection>,
     /// Those of [`Import::moved`](crate::Import::moved) that this page takes.
     pub arrived: Vec<MovedSection>,
+    pub held: Option<Held>,
 }
 
 pub struct PagePlan {

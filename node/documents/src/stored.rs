@@ -1,10 +1,11 @@
 //! A stored section, and what people have done to it.
 
+use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::removal_flag::RemovalFlag;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::Placement;
-use waggle_domain::graph::memory::{Memory, State};
+use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::section::{Presence, SectionKey, SectionLocation, SectionRow};
 use waggle_domain::state::tables::typed::TenantRows;
 
@@ -19,6 +20,8 @@ pub(crate) enum Correction {
     Merged,
     Deleted,
     Erased,
+    /// Nobody knows whether its text was erased, so that waits for a person.
+    Held,
 }
 
 /// A section as the last import left it. `place` describes the file's text at that import, whatever people have made of the memory since.
@@ -26,6 +29,8 @@ pub(crate) enum Correction {
 pub(crate) struct StoredSection {
     pub(crate) id: MemoryId,
     pub(crate) place: SectionLocation,
+    /// The long digests of its units. [`Matching::add`](crate::matching::Matching::add) supplies them if its row has none.
+    pub(crate) digests: Vec<u128>,
     /// The section's row. A section from before format 8 has none.
     pub(crate) row: Option<(SectionKey, SectionRow)>,
     /// The live memory, or the one that went to the trash with its file. `None` if a person removed or merged it.
@@ -35,6 +40,8 @@ pub(crate) struct StoredSection {
     pub(crate) correction: Option<Correction>,
     /// The section was imported before format 8, so its place is only a guess.
     pub(crate) is_of_format_7: bool,
+    /// It had left the trash when an erasure searched for a text.
+    pub(crate) is_unsearched: bool,
 }
 
 impl StoredSection {
@@ -43,23 +50,37 @@ impl StoredSection {
         let id = key.memory;
         let mut stored = Self::gone(id, row.place.clone(), None);
         stored.row = Some((key, row.clone()));
+        stored.digests.clone_from(&row.digests);
+        if row.presence == Presence::Held {
+            stored.correction = Some(Correction::Held);
+            return Some(stored);
+        }
         if let Some(memory) = rows.memory(id) {
             // A peer may have sent the memory back in another page. This row is then outdated.
             let (_, own) = SectionRow::of(&memory).filter(|(own, _)| *own == key)?;
+            if own.place.units != row.place.units {
+                stored.digests.clear();
+            }
             stored.place = own.place;
             return Some(stored.with(memory, now));
         }
         let last = rows.follow(id);
+        stored.is_unsearched =
+            rows.format() >= FormatVersion::NINTH && rows.is_unsearched(last, rows.last_text_erasure());
+        let is_rewritten = row.presence == Presence::RemovedAndRewritten;
+        // Its heading had the erased text, and so may the one that replaces it.
+        let had_erased_heading = || rows.erased_parts(last).is_some_and(|parts| parts.is_in_heading);
         stored.correction = match removal_by_person(rows, id) {
             Some(Correction::Erased) => Some(Correction::Erased),
+            None if had_erased_heading() => Some(Correction::Held),
             // The file has changed this text since its deletion. In a named source, that has ended the deletion.
-            _ if row.presence == Presence::RemovedAndRewritten && (row.is_named || rows.memory(last).is_some()) => {
-                return None;
+            _ if is_rewritten && (row.is_named || rows.memory(last).is_some()) => {
+                Some(stored.is_unsearched.then_some(Correction::Held)?)
             }
-            _ if matches!(row.presence, Presence::Withheld | Presence::RemovedAndRewritten) => {
-                Some(Correction::Deleted)
-            }
+            _ if is_rewritten || row.presence == Presence::Withheld => Some(Correction::Deleted),
             None if last != id && rows.memory(last).is_some() => Some(Correction::Merged),
+            None if stored.is_unsearched => Some(Correction::Held),
+            None if row.presence == Presence::Cleared => return None,
             None => {
                 stored.trashed_in = Some(rows.trash_entry(id)?.batch);
                 return Some(stored.with(rows.in_trash(|trash| trash.memory(id))?, now));
@@ -73,17 +94,18 @@ impl StoredSection {
         Self {
             id,
             place,
+            digests: Vec::new(),
             row: None,
             memory: None,
             trashed_in: None,
             correction,
             is_of_format_7: false,
+            is_unsearched: false,
         }
     }
 
     pub(crate) fn with(mut self, memory: Memory, now: Millis) -> Self {
-        let has_ended = memory.state_at(now) == State::Closed && memory.valid_to != self.place.expires_at;
-        self.correction = if has_ended || memory.superseded_by.is_some() {
+        self.correction = if self.place.is_ended(&memory, now) {
             Some(Correction::Ended)
         } else {
             self.place.is_edited(&memory).then_some(Correction::Edited)
@@ -108,14 +130,28 @@ impl StoredSection {
     /// Whether the section must follow its text to another page: it is corrected or pinned, and its page had it at the last import. An
     /// erased section need not move, because it keeps its text out of every page.
     pub(crate) fn has_correction_to_keep(&self) -> bool {
-        !self.is_plain() && !self.is_rewritten() && self.correction != Some(Correction::Erased)
+        !self.is_plain()
+            && !self.is_rewritten()
+            && !matches!(self.correction, Some(Correction::Erased | Correction::Held))
+    }
+
+    /// Whether its text was erased, or may have been.
+    pub(crate) fn is_guard(&self) -> bool {
+        self.is_unsearched || matches!(self.correction, Some(Correction::Erased | Correction::Held))
+    }
+
+    /// Whether the page had the section at its last import, and new text in its place counts as its revision.
+    pub(crate) fn may_be_revised(&self) -> bool {
+        !self.is_rewritten() && self.correction != Some(Correction::Held)
+    }
+
+    pub(crate) fn presence(&self) -> Option<Presence> {
+        self.row.as_ref().map(|(_, row)| row.presence)
     }
 
     /// The section was removed, and the file has changed at its place since.
     pub(crate) fn is_rewritten(&self) -> bool {
-        self.row
-            .as_ref()
-            .is_some_and(|(_, row)| row.presence == Presence::RemovedAndRewritten)
+        self.presence() == Some(Presence::RemovedAndRewritten)
     }
 }
 

@@ -15,9 +15,9 @@ use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::facts::{LineFacts, Owner};
 use waggle_domain::graph::memory::{Erased, Memory, State};
-use waggle_domain::graph::section::{SectionLocation, page_of, sentences, unnamed_source, wording_of};
+use waggle_domain::graph::section::{Presence, SectionLocation, page_of, sentences, unnamed_source, wording_of};
 use waggle_formats::vault::documents::format_7::{Section, WITHDRAWN_WHOLE, digest, divided, first_id};
-use waggle_formats::vault::documents::units::{digest_of_line, digest_of_sentence, heading_of, text_digest};
+use waggle_formats::vault::documents::units::{digest_of_line, digest_of_sentence, heading_of, short_text_digest};
 use waggle_formats::vault::documents::{Page, derived_id};
 use waggle_language::deleted::{generations, is_deleted};
 
@@ -96,10 +96,13 @@ impl Takeover {
 }
 
 fn survey<'i>(import: &'i Import<'_>) -> &'i Survey {
-    import
-        .takeover
-        .survey
-        .get_or_init(|| Survey::of(import.rows, import.source))
+    import.takeover.survey.get_or_init(|| {
+        if import.skips_takeover {
+            Survey::default()
+        } else {
+            Survey::of(import.rows, import.source)
+        }
+    })
 }
 
 fn withdrawn<'i>(import: &'i Import<'_>) -> &'i Withdrawn {
@@ -110,10 +113,11 @@ fn withdrawn<'i>(import: &'i Import<'_>) -> &'i Withdrawn {
 fn oldest_section(import: &Import<'_>) -> Option<Millis> {
     *import.takeover.oldest_section.get_or_init(|| {
         let sample = import
-            .source_rows()
-            .iter()
-            .filter_map(|(key, _)| import.rows.memory(key.memory));
-        let ages = sample.take(AGE_SAMPLE).map(|memory| memory.recorded_at);
+            .rows
+            .first_sections(import.project_digest, Some(import.source.digest()), None, AGE_SAMPLE);
+        let ages = sample
+            .into_iter()
+            .filter_map(|(key, _)| Some(import.rows.memory(key.memory)?.recorded_at));
         ages.chain(survey(import).oldest).min()
     })
 }
@@ -140,13 +144,11 @@ fn take_over(import: &Import<'_>, page: &Page, matching: &mut Matching<'_>, repo
     let unindexed = survey.unindexed.get(&source.page_of(&page.file)).into_iter().flatten();
     for memory in unindexed.filter_map(|id| rows.memory(*id)) {
         let place = SectionLocation::of(&memory).unwrap_or_default();
-        matching
-            .stored
-            .push(StoredSection::gone(memory.id, place, None).with(memory, now));
+        matching.add([StoredSection::gone(memory.id, place, None).with(memory, now)]);
     }
     if source.is_named() {
         let of_folder = import.stored_sections(unnamed_source(&source.folder), page_of(&page.file, false));
-        matching.stored.extend(of_folder);
+        matching.add(of_folder);
     }
     report.has_copy = survey.named_pages.contains(&page_of(&page.file, true));
     for (folder, (_, ids)) in survey.unnamed.get(&path_key(&page.file)).into_iter().flatten() {
@@ -160,7 +162,7 @@ fn take_over(import: &Import<'_>, page: &Page, matching: &mut Matching<'_>, repo
         }
         match folder {
             Folder::Placed { .. } if is_own => {}
-            Folder::Placed { source, page } => matching.stored.extend(import.stored_sections(*source, *page)),
+            Folder::Placed { source, page } => matching.add(import.stored_sections(*source, *page)),
             Folder::Earlier(_) => add_earlier(import, page, memories, matching),
         }
     }
@@ -216,7 +218,7 @@ fn add_earlier(import: &Import<'_>, page: &Page, memories: Vec<Memory>, matching
         let mut stored = StoredSection::gone(memory.id, place, None).with(memory, import.now);
         stored.is_of_format_7 = true;
         if stored.is_plain() || !is_unchanged || units.is_empty() {
-            matching.stored.push(stored);
+            matching.add([stored]);
         } else {
             assign(matching, &units, stored);
         }
@@ -240,15 +242,12 @@ fn withhold(import: &Import<'_>, page: &Page, matching: &mut Matching<'_>, is_ne
         return;
     }
     let parts = divided(page);
-    let page_rows = import.rows.sections(
-        &import.project,
-        Some(import.source.digest()),
-        Some(import.source.page_of(&page.file)),
-    );
+    let mut page_rows = import.page_rows(import.source.page_of(&page.file));
+    page_rows.retain(|(_, row)| row.presence != Presence::Cleared);
     let rows_of_page = page_rows.iter().map(|(key, row)| (key.memory, &row.place));
     let all_stored = rows_of_page.chain(matching.stored.iter().map(|stored| (stored.id, &stored.place)));
     let (ids, places): (BTreeSet<MemoryId>, Vec<&SectionLocation>) = all_stored.unzip();
-    let text_digests = |digests: &[u64]| Vec::from_iter(digests.iter().map(|digest| text_digest(*digest)));
+    let text_digests = |digests: &[u64]| Vec::from_iter(digests.iter().map(|digest| short_text_digest(*digest)));
     let texts = BTreeSet::from_iter(places.into_iter().map(|place| text_digests(&place.units)));
 
     let mut gone = withdrawn_parts(import, page, &parts, matching);
@@ -256,7 +255,7 @@ fn withhold(import: &Import<'_>, page: &Page, matching: &mut Matching<'_>, is_ne
     for part in &parts {
         let text = part.content.split_once('\n').map_or("", |(_, text)| text);
         let units = locate(matching, text, heading_of(&part.label));
-        if units.is_empty() || texts.contains(&text_digests(&matching.units.digests(&units))) {
+        if units.is_empty() || texts.contains(&text_digests(&matching.units.short_digests(&units))) {
             continue;
         }
         let hash = Erased::hash_of(&part.label, &part.content);
@@ -328,8 +327,9 @@ fn withdrawn_parts(
 /// took the documents with their importer, and says nothing about their text.
 fn erased_with(import: &Import<'_>, hash: [u8; 16]) -> Option<MemoryId> {
     let rows = import.rows;
+    let erased_at = rows.retention().erased_at?;
     let oldest = oldest_section(import)?;
-    if oldest >= rows.retention().erased_at? {
+    if oldest >= erased_at {
         return None;
     }
     let id = *withdrawn(import).by_hash.get(&hash)?;
@@ -371,7 +371,8 @@ fn assign(matching: &mut Matching<'_>, units: &[usize], stored: StoredSection) {
             own = StoredSection::gone(id, SectionLocation::default(), Some(Correction::Deleted));
             own.is_of_format_7 = true;
         }
-        own.place.units = matching.units.digests(run);
+        own.place.units = matching.units.short_digests(run);
+        own.digests = matching.units.digests(run);
         matching.assign(run.to_vec(), own);
     }
 }

@@ -1,8 +1,10 @@
 //! Turns the matching of a page into commands.
 
 mod changes;
+mod rows;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use waggle_domain::state::tables::typed::TenantRows;
 
 use waggle_domain::base::id::{EvidenceId, MemoryId, PairId, TenantId, derived_uuid};
 use waggle_domain::base::kind::{Confidence, Origin};
@@ -11,10 +13,10 @@ use waggle_domain::base::statement::{Fingerprint, Statement};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::{MemoryAttributes, facts, tags};
 use waggle_domain::graph::memory::{Memory, VectorDraft};
-use waggle_domain::graph::section::{Presence, SectionKey, SectionLocation, SectionRow, wording_of};
+use waggle_domain::graph::section::{SectionLocation, SectionRow, wording_of};
 use waggle_domain::state::command::{NewEvidence, NewMemory, Remember, UpdateMemory};
 use waggle_domain::state::sections::{ChangeSections, Revision};
-use waggle_formats::vault::documents::units::text_digest;
+use waggle_formats::vault::documents::units::short_text_digest;
 use waggle_formats::vault::documents::{Page, derived_id};
 use waggle_language::deleted::generations;
 use waggle_language::extract::RULES_VERSION;
@@ -64,17 +66,48 @@ fn empty_command(tenant: TenantId, scope: Scope) -> ChangeSections {
     })
 }
 
-/// The commands that move these sections to the trash.
-pub fn removals(tenant: &TenantId, project: &str, sections: &[MemoryId]) -> Vec<ChangeSections> {
+/// The commands that move these live sections to the trash.
+pub fn removals(rows: TenantRows<'_>, sections: &[MemoryId]) -> Vec<ChangeSections> {
+    // A joined project has sections under several names, and a command concerns one.
+    let mut by_project = BTreeMap::<_, Vec<_>>::new();
+    for memory in sections.iter().filter_map(|id| rows.memory(*id)) {
+        by_project.entry(memory.scope.project).or_default().push(memory.id);
+    }
+    let mut commands = Vec::new();
+    for (project, ids) in by_project {
+        let scope = Scope {
+            project,
+            ..Scope::default()
+        };
+        commands.extend(ids.chunks(CHANGES_ENOUGH).map(|removed| ChangeSections {
+            removed: removed.to_vec(),
+            ..empty_command(rows.tenant().clone(), scope.clone())
+        }));
+    }
+    commands
+}
+
+/// The command that notes an import of a source's whole folder. `None` if a recent one is noted, or before format 9.
+pub fn note_of_folder(import: &Import<'_>) -> Option<ChangeSections> {
+    let source = import.source.digest();
+    if !import.has_format_9() || import.rows.folder_imported_by(import.project_digest, source) >= Some(import.now) {
+        return None;
+    }
     let scope = Scope {
-        project: project.to_owned(),
+        project: import.source.project.clone(),
         ..Scope::default()
     };
-    let command = |removed: &[MemoryId]| ChangeSections {
-        removed: removed.to_vec(),
-        ..empty_command(tenant.clone(), scope.clone())
-    };
-    sections.chunks(CHANGES_ENOUGH).map(command).collect()
+    Some(ChangeSections {
+        imported_folder: Some(source),
+        ..empty_command(import.tenant(), scope)
+    })
+}
+
+/// The ID that every site derives for a section with these short digests.
+pub(crate) fn first_id(import: &Import<'_>, page: u64, heading: u64, units: &[u64]) -> MemoryId {
+    let units = Vec::from_iter(units.iter().map(|digest| short_text_digest(*digest)));
+    let name = serde_json::json!([import.project, import.source.digest(), page, heading, units]);
+    derived_id(&format!("section/{name}"))
 }
 
 /// What the file has at one place.
@@ -82,11 +115,13 @@ struct Section {
     label: String,
     content: String,
     place: SectionLocation,
+    digests: Vec<u128>,
 }
 
 struct Writer<'w, 'a> {
     import: &'w mut Import<'a>,
     page: &'w Page,
+    matching: &'w Matching<'w>,
     /// The page's own tags, in their stored form.
     tags: Vec<String>,
     date: Option<Millis>,
@@ -110,7 +145,7 @@ pub(crate) fn plan(
     let is_same = |slot: &Slot| {
         let Some(stored) = stored_of(slot) else { return false };
         let imported = &stored.place.units;
-        let present = matching.units.digests(&slot.units);
+        let present = matching.units.short_digests(&slot.units);
         // A new redaction rule is no change of the file, so it ends no correction.
         let is_only_masked = || {
             let is_in_file = page.unmasked.windows(imported.len().max(1)).any(|run| run == imported);
@@ -119,10 +154,10 @@ pub(crate) fn plan(
                     .iter()
                     .all(|unit| imported.contains(unit) || !page.unmasked.contains(unit))
         };
-        *imported == present || (stored.correction.is_some() && is_only_masked())
+        stored.digests == matching.units.digests(&slot.units) || (stored.correction.is_some() && is_only_masked())
     };
     let dropped = Vec::from_iter(matching.unsettled().into_iter().map(|index| &matching.stored[index]));
-    let has_changed = !matching.slots.iter().all(is_same) || dropped.iter().any(|stored| !stored.is_rewritten());
+    let has_changed = !matching.slots.iter().all(is_same) || dropped.iter().any(|stored| stored.may_be_revised());
     let with_memory = matching.stored.iter().filter(|stored| stored.memory.is_some());
     let stored_date = with_memory.filter_map(|stored| stored.place.date).max();
     // Git also dates a page anew that was only moved or checked out again.
@@ -136,15 +171,18 @@ pub(crate) fn plan(
         stored.is_some() && is_same(slot)
     };
 
-    let mut writer = Writer::new(import, page, date, report);
+    let mut writer = Writer::new(import, page, matching, date, report);
+    let positions = matching.positions();
+    writer.renew_held_rows(&positions);
+    writer.settle_missing_pages();
     writer.has_date = !matching.slots.iter().all(is_same) || matching.slots.iter().any(stays_dated);
-    for (slot, position) in matching.slots.iter().zip(matching.positions()) {
-        let mut section = writer.section(matching, slot, position);
+    for (slot, position) in matching.slots.iter().zip(positions) {
+        let mut section = writer.section(&slot.units, position);
         match stored_of(slot) {
             None => _ = writer.store(section, false),
             Some(stored) if is_same(slot) => writer.keep(stored, section),
             Some(stored) => {
-                let is_replaced = stored.place.units.iter().any(|digest| !matching.has(*digest));
+                let is_replaced = stored.digests.iter().any(|digest| !matching.has(*digest));
                 let is_later = date > stored_date && !stored.is_of_format_7;
                 if is_replaced && !is_later && !(stored.is_of_format_7 && stored.is_plain()) {
                     section.place.revised_at = Some(writer.import.now);
@@ -165,7 +203,13 @@ pub(crate) fn plan(
 }
 
 impl<'w, 'a> Writer<'w, 'a> {
-    fn new(import: &'w mut Import<'a>, page: &'w Page, date: Option<Millis>, report: PageReport) -> Self {
+    fn new(
+        import: &'w mut Import<'a>,
+        page: &'w Page,
+        matching: &'w Matching<'w>,
+        date: Option<Millis>,
+        report: PageReport,
+    ) -> Self {
         let scope = Scope {
             project: import.source.project.clone(),
             ..page.scope.clone()
@@ -176,6 +220,7 @@ impl<'w, 'a> Writer<'w, 'a> {
             next: empty_command(import.tenant(), scope),
             import,
             page,
+            matching,
             date,
             has_date: false,
             used: BTreeSet::new(),
@@ -195,6 +240,9 @@ impl<'w, 'a> Writer<'w, 'a> {
         if self.next.size() > 0 {
             self.commands.push(self.next);
         }
+        for command in &mut self.commands {
+            command.is_release = self.report.held.as_ref().is_some_and(|held| held.is_released);
+        }
         PagePlan {
             commands: self.commands,
             report: self.report,
@@ -209,25 +257,31 @@ impl<'w, 'a> Writer<'w, 'a> {
         });
     }
 
-    fn section(&self, matching: &Matching<'_>, slot: &Slot, position: u64) -> Section {
-        let units = matching.units;
-        let label = units.label(slot.units[0]).to_owned();
-        let content = units.content(&slot.units);
+    fn section(&self, run: &[usize], position: u64) -> Section {
+        let units = self.matching.units;
+        let label = units.label(run[0]).to_owned();
+        let content = units.content(run);
         let times = [self.page.valid_from, self.page.valid_to].map(|at| at.map(|at| at.0));
         let fields = serde_json::json!([self.tags, times]).to_string();
         let place = SectionLocation {
             source: self.import.source.digest(),
             page: self.import.source.page_of(&self.page.file),
             position,
-            heading: units.heading(slot.units[0]),
+            heading: units.heading(run[0]),
             wording: wording_of(&label, &content),
             fields: Fingerprint::of("fields", &fields).0,
             date: self.date,
             revised_at: None,
             expires_at: self.page.valid_to,
-            units: units.digests(&slot.units),
+            units: units.short_digests(run),
         };
-        Section { label, content, place }
+        let digests = units.digests(run);
+        Section {
+            label,
+            content,
+            place,
+            digests,
+        }
     }
 
     fn attributes(&self, place: &SectionLocation) -> Vec<String> {
@@ -246,7 +300,7 @@ impl<'w, 'a> Writer<'w, 'a> {
             Err(withdrawn) => {
                 self.keep_row(
                     &StoredSection::gone(withdrawn, SectionLocation::default(), None),
-                    section.place,
+                    &section,
                 );
                 self.report
                     .notices
@@ -254,6 +308,7 @@ impl<'w, 'a> Writer<'w, 'a> {
                 return None;
             }
         };
+        self.note_digests(id, &section, None);
         let mut all = [self.tags.clone(), self.attributes(&section.place)].concat();
         all.extend(is_pinned.then(|| tags::PINNED.to_owned()));
         let now = self.import.now;
@@ -294,11 +349,10 @@ impl<'w, 'a> Writer<'w, 'a> {
     /// Every site derives the same ID for the same text. The error is an ID that somebody has withdrawn.
     fn new_id(&mut self, place: &SectionLocation) -> Result<MemoryId, MemoryId> {
         let rows = self.import.rows;
-        let units = Vec::from_iter(place.units.iter().map(|digest| text_digest(*digest)));
-        let name = serde_json::json!([self.import.project, place.source, place.page, place.heading, units]);
-        let first = derived_id(&format!("section/{name}"));
+        let first = first_id(self.import, place.page, place.heading, &place.units);
         for id in generations(first) {
-            let is_free = rows.resolved(id).is_none() && rows.tombstone(rows.follow(id)).is_none();
+            let is_free =
+                rows.resolved(id).is_none() && rows.tombstone(rows.follow(id)).is_none() && !rows.was_erased(id);
             if is_free && self.used.insert(id) {
                 return Ok(id);
             }
@@ -318,7 +372,7 @@ impl<'w, 'a> Writer<'w, 'a> {
             if stored.correction != Some(Correction::Merged) {
                 self.notice(NoticeKind::Withheld, stored.id, None, None);
             }
-            return self.keep_row(stored, section.place);
+            return self.keep_row(stored, &section);
         };
         section.place.revised_at = stored.place.revised_at;
         // One section has the page's date, and none has a later one.
@@ -326,42 +380,6 @@ impl<'w, 'a> Writer<'w, 'a> {
             section.place.date = stored.place.date.min(self.date);
         }
         self.revise(stored, memory, section, stored.correction.is_none());
-    }
-
-    /// Moves the row of a section without a memory to where its text is now.
-    fn keep_row(&mut self, stored: &StoredSection, place: SectionLocation) {
-        let key = SectionKey::new(&self.import.project, place.source, place.page, stored.id);
-        let has_tombstone = self.import.rows.tombstone(self.import.rows.follow(stored.id)).is_some();
-        let row = SectionRow {
-            // The rest matters only with a memory, and would make the row change in vain.
-            place: SectionLocation {
-                wording: stored.place.wording,
-                fields: stored.place.fields,
-                date: stored.place.date,
-                revised_at: stored.place.revised_at,
-                expires_at: stored.place.expires_at,
-                ..place
-            },
-            is_named: self.import.source.is_named(),
-            presence: if has_tombstone || stored.correction == Some(Correction::Merged) {
-                Presence::Gone
-            } else {
-                Presence::Withheld
-            },
-        };
-        let wanted = (key, row);
-        if stored.row.as_ref() == Some(&wanted) {
-            return;
-        }
-        // Another source keeps its own row, for its own imports.
-        if let Some((old, _)) = stored
-            .row
-            .as_ref()
-            .filter(|(old, _)| *old != key && old.source == key.source)
-        {
-            self.next.rows.push((*old, None));
-        }
-        self.next.rows.push((key, Some(wanted.1)));
     }
 
     /// Writes what differs of a section's place and fields, and with `takes_text` of its words.
@@ -396,9 +414,10 @@ impl<'w, 'a> Writer<'w, 'a> {
             self.next.returned.push(stored.id);
             self.report.returned += 1;
         }
+        self.note_digests(stored.id, &section, stored.row.as_ref());
         if !is_reworded && all == facts::without(&memory.tags) {
             // It may have come from a peer before this site kept rows.
-            let lacking = SectionRow::of(memory).filter(|_| stored.row.is_none());
+            let lacking = SectionRow::of(memory).filter(|_| stored.row.is_none() && !self.import.has_format_9());
             return self.next.rows.extend(lacking.map(|(key, row)| (key, Some(row))));
         }
         update.tags = Some(all);

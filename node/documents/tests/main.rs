@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod example;
+mod held;
 mod histories;
 mod imports;
 mod reading;

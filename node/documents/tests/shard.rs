@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use waggle_documents::{Import, Inventory, MovedSection, PagePlan, PageReport, as_section, removals};
+use waggle_documents::{
+    Import, Inventory, MovedSection, PagePlan, PageReport, Release, as_section, note_of_folder, removals,
+};
 use waggle_domain::apply::apply;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, PairId, Principal, TenantId};
@@ -14,6 +16,9 @@ use waggle_domain::governance::erasure::{Erasure, Step, Target};
 use waggle_domain::graph::attributes::{facts, tags};
 use waggle_domain::graph::memory::{Memory, State, VectorDraft};
 use waggle_domain::graph::section::SectionLocation;
+use waggle_domain::query::erasure::expiry;
+use waggle_domain::query::erasure::search::{Found, Search};
+use waggle_domain::query::erasure::select::Cursor;
 use waggle_domain::query::invariant;
 use waggle_domain::state::command::{
     Command, Entry, NewEvidence, NewMemory, Remember, ResolveConflict, StoreLink, UpdateMemory,
@@ -44,6 +49,9 @@ pub(super) struct Shard {
     pub(super) count: i64,
     /// A word that redaction replaces.
     pub(super) masked: Option<&'static str>,
+    /// What has converted the files, and who releases their held text.
+    pub(super) reader: &'static str,
+    pub(super) release: Release,
     model: Model,
     tenant: TenantId,
 }
@@ -56,7 +64,11 @@ impl Shard {
     }
 
     pub(super) fn upgrade(&mut self) {
-        self.run(Command::ActivateFormat(FormatVersion::EIGHTH), author());
+        self.activate(FormatVersion::NINTH);
+    }
+
+    pub(super) fn activate(&mut self, format: FormatVersion) {
+        self.run(Command::ActivateFormat(format), author());
     }
 
     /// With these files, imported as a gateway does it before format 8.
@@ -69,6 +81,8 @@ impl Shard {
             },
             count: 0,
             masked: None,
+            reader: "",
+            release: Release::Nobody,
             model: Model::default(),
             tenant: tenant(),
         };
@@ -144,6 +158,7 @@ impl Shard {
         let mut pages = Vec::new();
         for (path, text) in files {
             let mut page = Page::read(path, text, committed_at, self.now()).unwrap();
+            self.reader.clone_into(&mut page.reader);
             if let Some(word) = self.masked {
                 let Ok(()) = page.redact::<std::convert::Infallible>(|text| {
                     *text = text.replace(word, "[masked]");
@@ -166,9 +181,10 @@ impl Shard {
             reports.push(plan.report);
         }
         let mut left = Inventory::of(self.rows(), &self.source).pages;
-        left.retain(|key, _| missing.contains(key));
+        let is_awaited = |key: &u64| reports.iter().any(|report| report.renamed_from == Some(*key));
+        left.retain(|key, _| missing.contains(key) && !is_awaited(key));
         let sections = Vec::from_iter(left.into_values().flat_map(|page| page.sections));
-        for command in removals(&self.tenant, PROJECT, &sections) {
+        for command in removals(self.rows(), &sections) {
             self.run(Command::ChangeSections(Box::new(command)), author());
         }
         let violations = invariant::check(self.model.rows());
@@ -181,6 +197,7 @@ impl Shard {
         let mut import = Import::new(self.rows(), &self.source, &importer, self.now());
         import.missing.clone_from(missing);
         import.moved = moved;
+        import.release = self.release;
         pages.iter().map(|page| import.plan(page).unwrap()).collect()
     }
 
@@ -266,8 +283,53 @@ impl Shard {
     }
 
     pub(super) fn erase(&mut self, memory: &Memory) {
-        let step = Step::Remove(vec![Target::Memory(memory.id)]);
+        self.erasure(Step::Remove(vec![Target::Memory(memory.id)]));
+    }
+
+    pub(super) fn erase_text(&mut self, text: &str) {
+        let matches = |stored: &str| stored.contains(text);
+        let search = Search::Pattern(&matches);
+        let mut found = Found::default();
+        let mut next = Some(Cursor::Links(None));
+        while let Some(cursor) = next {
+            next = search.scan_page(self.rows(), cursor, &mut found);
+        }
+        found.targets.push(Target::EarlierDeletions);
+        self.erasure(Step::Remove(found.targets));
+    }
+
+    fn erasure(&mut self, step: Step) {
         self.correct(Command::Erasure(Box::new(Erasure { tenant: tenant(), step })));
+    }
+
+    /// Runs a retention of 90 days, 200 days later, and with `is_imported` just after an import of the folder.
+    pub(super) fn prune(&mut self, is_imported: bool) {
+        self.count += 200 * 86_400;
+        let importer = author();
+        let note = note_of_folder(&Import::new(self.rows(), &self.source, &importer, self.now()));
+        if let Some(note) = note.filter(|_| is_imported) {
+            self.run(Command::ChangeSections(Box::new(note)), author());
+        }
+        self.erasure(Step::Configure {
+            enabled: Some(true),
+            days: Some(90),
+            interval_hours: None,
+        });
+        self.erasure(Step::BeginRun {
+            now: self.now(),
+            batch_size: 100,
+        });
+        let run = self.rows().retention().runs.remove(0);
+        let plan = expiry::plan(self.rows(), run.cutoff);
+        self.erasure(Step::Prune {
+            run: run.id,
+            items: plan.items,
+        });
+        self.erasure(Step::FinishRun {
+            run: run.id,
+            spared: plan.spared,
+            error: String::new(),
+        });
     }
 
     fn note(&self, text: &str) -> NewMemory {

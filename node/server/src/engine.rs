@@ -161,6 +161,7 @@ pub(crate) struct Engine {
     /// What this release supports.
     pub(crate) formats: FormatRange,
     pub(crate) watches: watches::RecentWatches,
+    pub(crate) section_guards: crate::rpc::documents::RecentGuards,
     /// The format that each shard's log is known to have activated.
     pub(crate) activated: Mutex<BTreeMap<ShardId, FormatVersion>>,
     /// The term in which this node, as each shard's leader, is known to have applied all earlier entries.

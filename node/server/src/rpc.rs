@@ -15,7 +15,7 @@ mod decompose;
 mod delete;
 mod diff;
 mod directory;
-mod documents;
+pub(crate) mod documents;
 mod duplicates;
 pub(crate) mod erasure;
 mod extracted;

@@ -196,6 +196,7 @@ async fn open(
         formats: options.formats,
         activated: Mutex::default(),
         watches: Default::default(),
+        section_guards: Default::default(),
         switch_waited_for: tokio::sync::Notify::new(),
         caught_up_terms: Mutex::default(),
         compressing: Default::default(),

@@ -116,6 +116,7 @@ impl Persisted for Target {
             Self::Marks(marks) => Kind::Marks(pb::erasure::Marks {
                 ids: marks.iter().map(|id| id.bytes().to_vec()).collect(),
             }),
+            Self::Parts(parts) => Kind::Parts(parts.to_message()),
             Self::EarlierDeletions => Kind::EarlierDeletions(true),
             Self::Turn(turn) => Kind::Turn(turn.bytes().to_vec()),
             Self::Link(link) => Kind::Link(link.bytes().to_vec()),
@@ -160,6 +161,7 @@ impl Persisted for Target {
             Kind::Curation(bytes) => Self::Curation(id("target.turn", &bytes, TurnId::from_bytes)?),
             Kind::Record(m) => Self::Record(Persisted::from_message(m)?),
             Kind::Marks(m) => Self::Marks(ids("target.marks", &m.ids, ErasedId::from_bytes)?),
+            Kind::Parts(m) => Self::Parts(Persisted::from_message(m)?),
             Kind::EarlierDeletions(_) => Self::EarlierDeletions,
             Kind::Turn(bytes) => Self::Turn(id("target.turn", &bytes, TurnId::from_bytes)?),
             Kind::Link(bytes) => Self::Link(id("target.link", &bytes, LinkId::from_bytes)?),

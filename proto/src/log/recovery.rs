@@ -108,9 +108,13 @@ impl Persisted for Difference {
             Self::Version(_, version) => (Case::Version(version.to_message()), None),
             Self::Hide(passages) => (Case::Hide(passages.to_message()), None),
             Self::HideSpans(hidden) => (Case::HideSpans(hidden.to_message()), None),
+            Self::Section(record) => (Case::Section(record.to_message()), None),
             Self::Remove(kind, _) => (Case::Remove(*kind as i32), None),
         };
-        let id = if matches!(self, Self::Put(..) | Self::Hide(_) | Self::HideSpans(_)) {
+        let id = if matches!(
+            self,
+            Self::Put(..) | Self::Hide(_) | Self::HideSpans(_) | Self::Section(_)
+        ) {
             Vec::new()
         } else {
             self.id().bytes().to_vec()
@@ -132,6 +136,7 @@ impl Persisted for Difference {
             ),
             Case::Hide(passages) => Self::Hide(Persisted::from_message(passages)?),
             Case::HideSpans(hidden) => Self::HideSpans(Persisted::from_message(hidden)?),
+            Case::Section(record) => Self::Section(Box::new(Persisted::from_message(record)?)),
             Case::Remove(number) => Self::Remove(kind(number)?, item(&m.id)?),
         })
     }
@@ -259,6 +264,8 @@ impl Persisted for RemovalRow {
             Self::Erasure(record) => Case::Erasure(record.to_message()),
             Self::Hidden(hidden) => Case::Hidden(hidden.to_message()),
             Self::Moved(moved) => Case::Moved(moved.to_message()),
+            Self::ErasedParts(parts) => Case::ErasedParts(parts.to_message()),
+            Self::Time(at) => Case::Time(at.0),
             Self::Watches(watches) => Case::Watches(watches.to_message()),
             Self::Index => Case::Index(true),
             Self::Clearing(batch) => Case::Clearing(*batch),
@@ -302,6 +309,8 @@ impl Persisted for RemovalRow {
             Case::Erasure(m) => Self::Erasure(Persisted::from_message(m)?),
             Case::Hidden(m) => Self::Hidden(Persisted::from_message(m)?),
             Case::Moved(m) => Self::Moved(Persisted::from_message(m)?),
+            Case::ErasedParts(m) => Self::ErasedParts(Persisted::from_message(m)?),
+            Case::Time(at) => Self::Time(Millis(at)),
             Case::Watches(m) => Self::Watches(Persisted::from_message(m)?),
             Case::Index(_) => Self::Index,
             Case::Clearing(batch) => Self::Clearing(batch),

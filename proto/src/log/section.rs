@@ -2,7 +2,7 @@
 
 use waggle_domain::base::id::{LinkId, MemoryId};
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::section::{Presence, SectionKey, SectionLocation, SectionRow};
+use waggle_domain::graph::section::{ErasedParts, Presence, SectionKey, SectionLocation, SectionRecord, SectionRow};
 use waggle_domain::state::sections::{ChangeSections, Ending, Revision};
 
 use super::generated as pb;
@@ -27,11 +27,17 @@ impl Persisted for SectionRow {
             units: place.units.clone(),
             is_named: self.is_named,
             presence: self.presence as i32,
+            digests: self.digests.iter().flat_map(|digest| digest.to_be_bytes()).collect(),
+            reader: self.reader,
+            lost_units: self.lost_units,
         }
     }
 
     fn from_message(m: Self::Message) -> Result<Self, Malformed> {
         bounded("section.units", m.units.len())?;
+        let (digests, []) = m.digests.as_chunks() else {
+            return Err(Malformed::BadId("section.digests"));
+        };
         let place = SectionLocation {
             source: m.source,
             page: m.page,
@@ -48,6 +54,62 @@ impl Persisted for SectionRow {
             place,
             is_named: m.is_named,
             presence: word("section.presence", m.presence, Presence::from_number)?,
+            digests: digests.iter().map(|bytes| u128::from_be_bytes(*bytes)).collect(),
+            reader: m.reader,
+            lost_units: m.lost_units,
+        })
+    }
+}
+
+impl Persisted for ErasedParts {
+    type Message = pb::ErasedParts;
+
+    fn to_message(&self) -> Self::Message {
+        pb::ErasedParts {
+            section: self.section.bytes().to_vec(),
+            project: self.project,
+            parts: self.parts.clone(),
+            is_searched: self.is_searched,
+            spares_body: self.spares_body,
+            is_in_heading: self.is_in_heading,
+            holders: self.holders.clone(),
+        }
+    }
+
+    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
+        bounded("erased.parts", m.parts.len())?;
+        Ok(Self {
+            section: id("erased.section", &m.section, MemoryId::from_bytes)?,
+            project: m.project,
+            parts: m.parts,
+            is_searched: m.is_searched,
+            spares_body: m.spares_body,
+            is_in_heading: m.is_in_heading,
+            holders: m.holders,
+        })
+    }
+}
+
+impl Persisted for SectionRecord {
+    type Message = pb::SectionRecord;
+
+    fn to_message(&self) -> Self::Message {
+        pb::SectionRecord {
+            key: self.key.to_bytes(),
+            row: Some(self.row.to_message()),
+            is_deleted: self.is_deleted,
+            is_erased: self.is_erased,
+            parts: self.parts.as_ref().map(Persisted::to_message),
+        }
+    }
+
+    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
+        Ok(Self {
+            key: SectionKey::from_bytes(&m.key).ok_or(Malformed::BadId("section.key"))?,
+            row: needed("section.row", m.row)?,
+            is_deleted: m.is_deleted,
+            is_erased: m.is_erased,
+            parts: m.parts.map(ErasedParts::from_message).transpose()?,
         })
     }
 }
@@ -106,6 +168,8 @@ impl Persisted for ChangeSections {
             removed: self.removed.iter().map(|id| id.bytes().to_vec()).collect(),
             rows: self.rows.iter().map(row).collect(),
             batch: self.batch,
+            imported_folder: self.imported_folder,
+            is_release: self.is_release,
         }
     }
 
@@ -124,6 +188,8 @@ impl Persisted for ChangeSections {
             removed: ids("sections.removed", &m.removed, MemoryId::from_bytes)?,
             rows,
             batch: m.batch,
+            imported_folder: m.imported_folder,
+            is_release: m.is_release,
         })
     }
 }

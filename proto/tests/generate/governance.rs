@@ -17,6 +17,7 @@ use waggle_domain::state::command::{Command, Entry, RememberLinked, RequeueVecto
 use waggle_domain::state::curation::{Curate, CurateNotes, CuratedLink, NoteChange, UndoCuration};
 use waggle_domain::state::federation_rows::FederationRow;
 use waggle_domain::state::outcome::{Outcome, Rejection};
+use waggle_domain::state::recovery::RemovalRow;
 use waggle_domain::state::tables::{RequestRow, Row};
 
 use super::Draw;
@@ -47,6 +48,15 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
     ("forget", Draw::forget),
     ("change_sections", Draw::change_sections),
     ("erasure_remove_marks", Draw::erase_marks),
+    ("erasure_remove_parts", Draw::erase_parts),
+    ("change_sections_release", Draw::release_sections),
+    ("forget_moved", Draw::forget_moved),
+    ("federate_note_moves", |draw| {
+        draw.federate(|draw| Action::NoteMoves(draw.list(Draw::note_move)))
+    }),
+    ("federate_mark_parts", |draw| {
+        draw.federate(|draw| Action::MarkParts(draw.list(Draw::erased_parts)))
+    }),
     ("federate_erase", |draw| {
         draw.federate(|draw| Action::Erase {
             keys: vec![draw.record_key()],
@@ -245,6 +255,16 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
 
 /// Each has the golden file `row_NAME.txt`.
 pub const NAMED_ROWS: &[(&str, Generator<Row>)] = &[
+    ("removal_moved", |draw| {
+        Row::Removal(Box::new(RemovalRow::Moved(draw.note_move())))
+    }),
+    ("removal_erased_parts", |draw| {
+        Row::Removal(Box::new(RemovalRow::ErasedParts(draw.erased_parts())))
+    }),
+    ("removal_time", |draw| {
+        Row::Removal(Box::new(RemovalRow::Time(draw.time())))
+    }),
+    ("removal_section_record", Draw::section_record),
     ("federation_view", |draw| Row::Federation(Box::new(draw.peer_view()))),
     ("federation_reach", |draw| Row::Federation(Box::new(draw.reach()))),
     ("federation_owed_erasure", |draw| {

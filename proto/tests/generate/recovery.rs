@@ -2,13 +2,16 @@
 
 use waggle_domain::base::id::{ErasedId, EvidenceId, MemoryId, Principal, TurnId};
 use waggle_domain::base::statement::Fingerprint;
+use waggle_domain::base::time::Stamp;
 use waggle_domain::cluster::sign_in::{ChangeSignIn, SignInRecord};
+use waggle_domain::federation::{Move, RevisionId};
 use waggle_domain::governance::erasure::record::{ErasureRecord, SelectorKind};
 use waggle_domain::governance::erasure::{Contribution, ErasedEdits, Erasure, Step, Target};
 use waggle_domain::graph::hidden::{HiddenSpan, HiddenSpans};
 use waggle_domain::graph::record::Record;
 use waggle_domain::graph::removal::{HiddenPassages, Removal, RemovalCause, RemovalKey, RemovedKind};
 use waggle_domain::state::command::Command;
+use waggle_domain::state::forget::MovedNote;
 use waggle_domain::state::forget::{Forget, Watch, WatchChange, Watched, Watches};
 use waggle_domain::state::recovery::{
     Difference, Recovery, RecoveryStep, RemovalRow, RemovalState, Switching, TrashEntry,
@@ -59,6 +62,35 @@ impl Draw {
             });
         }
         hidden
+    }
+
+    pub(super) fn note_move(&mut self) -> Move {
+        Move {
+            original: MemoryId::from_bytes(self.bytes()),
+            copy: MemoryId::from_bytes(self.bytes()),
+            generation: 3,
+            seen: self.list(|draw| RevisionId {
+                stamp: Stamp {
+                    wall: draw.time(),
+                    logical: 1,
+                },
+                site: draw.text(),
+            }),
+            is_narrowed: self.flag(),
+        }
+    }
+
+    pub(super) fn forget_moved(&mut self) -> Command {
+        let Command::Forget(mut forget) = self.forget() else {
+            panic!("another command");
+        };
+        forget.moves = self.list(|draw| MovedNote {
+            original: MemoryId::from_bytes(draw.bytes()),
+            copy: MemoryId::from_bytes(draw.bytes()),
+            expected_version: draw.maybe(|_| 2),
+            is_narrowed: draw.flag(),
+        });
+        Command::Forget(forget)
     }
 
     pub(super) fn forget(&mut self) -> Command {

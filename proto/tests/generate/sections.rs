@@ -2,9 +2,11 @@
 
 use waggle_domain::base::id::{ErasedId, LinkId, MemoryId};
 use waggle_domain::governance::erasure::{Erasure, Step, Target};
-use waggle_domain::graph::section::{Presence, SectionKey, SectionLocation, SectionRow};
+use waggle_domain::graph::section::{ErasedParts, Presence, SectionKey, SectionLocation, SectionRecord, SectionRow};
 use waggle_domain::state::command::Command;
+use waggle_domain::state::recovery::{Difference, RemovalRow};
 use waggle_domain::state::sections::{ChangeSections, Ending, Revision};
+use waggle_domain::state::tables::Row;
 
 use super::Draw;
 
@@ -31,6 +33,9 @@ impl Draw {
                 Presence::Withheld,
                 Presence::RemovedAndRewritten,
             ]),
+            digests: Vec::new(),
+            reader: 0,
+            lost_units: 0,
         }
     }
 
@@ -55,6 +60,53 @@ impl Draw {
             removed: vec![other],
             rows: vec![(key, Some(self.section_row())), (key, None)],
             batch: self.maybe(Self::u64),
+            imported_folder: None,
+            is_release: false,
+        }))
+    }
+
+    pub(super) fn erased_parts(&mut self) -> ErasedParts {
+        ErasedParts {
+            section: MemoryId::from_bytes(self.bytes()),
+            project: self.u64(),
+            parts: self.list(Self::u64),
+            is_searched: self.flag(),
+            spares_body: self.flag(),
+            is_in_heading: self.flag(),
+            holders: self.list(Self::text),
+        }
+    }
+
+    pub(super) fn section_record(&mut self) -> Row {
+        let record = SectionRecord {
+            key: SectionKey::new(&self.text(), self.u64(), self.u64(), MemoryId::from_bytes(self.bytes())),
+            row: SectionRow {
+                presence: self.pick(&[Presence::Cleared, Presence::Held]),
+                digests: self.list(|draw| u128::from_be_bytes(draw.bytes())),
+                reader: self.u64(),
+                lost_units: self.u64(),
+                ..self.section_row()
+            },
+            is_deleted: self.flag(),
+            is_erased: self.flag(),
+            parts: self.maybe(Self::erased_parts),
+        };
+        Row::Removal(Box::new(RemovalRow::Difference(Difference::Section(Box::new(record)))))
+    }
+
+    pub(super) fn release_sections(&mut self) -> Command {
+        let Command::ChangeSections(mut change) = self.change_sections() else {
+            panic!("another command");
+        };
+        change.imported_folder = self.maybe(Self::u64);
+        change.is_release = self.flag();
+        Command::ChangeSections(change)
+    }
+
+    pub(super) fn erase_parts(&mut self) -> Command {
+        Command::Erasure(Box::new(Erasure {
+            tenant: self.tenant(),
+            step: Step::Remove(vec![Target::Parts(self.erased_parts())]),
         }))
     }
 

@@ -8,7 +8,7 @@ use waggle_tests::operator::Operator;
 use super::{IMPORT, Office, attempt};
 
 impl Office {
-    async fn erase(&self, selector: &str, stdin: &str) -> Result<Value> {
+    pub(super) async fn erase(&self, selector: &str, stdin: &str) -> Result<Value> {
         let operator = Operator::of(&self.dev)?;
         let (code, report, errors) = operator.attempt(&format!("erase {selector}"), stdin).await?;
         assert_eq!(code, Some(0), "{report} {errors}");
@@ -16,7 +16,7 @@ impl Office {
     }
 
     /// With earlier versions, evidence and the trash.
-    async fn everything(&self) -> Result<String> {
+    pub(super) async fn everything(&self) -> Result<String> {
         let export = self.ben.get("/api/graph/export?format=json&secrets=include").await?;
         Ok(format!(
             "{export} {}",
@@ -119,7 +119,11 @@ async fn an_erased_section_stays_out_of_a_renamed_page_and_of_other_imports() ->
         assert_eq!(code, 0, "{report} {errors}");
         assert!(!office.everything().await?.contains("4711"), "{words}");
     }
+    // Nobody knows which sentence was meant, so the changed one waits for an administrator.
+    assert!(office.id_of("Use it once").await.is_err());
+    office.import_as(&office.ben, "--release desk.md --yes wiki").await?;
     office.id_of("Use it once").await?;
+    assert!(!office.everything().await?.contains("4711"));
 
     // Without `--documents`, the file would be stored whole.
     office.write("copy/desk.md", std::fs::read(office.path("wiki/desk.md"))?)?;
@@ -141,7 +145,9 @@ async fn an_erased_heading_takes_its_text_only_while_the_file_has_it() -> Result
         ("Zebulon Quist", false),
     ] {
         office.write("wiki/help.md", format!("# {heading}\nAsk at the desk.\n"))?;
-        office.import("wiki").await?;
+        let report = office.import("wiki").await?;
+        assert_eq!(report["held_pages"].is_array(), is_there, "{report}");
+        office.import_as(&office.ben, "--release help.md --yes wiki").await?;
         assert!(!office.everything().await?.contains("Zebulon"));
         assert_eq!(office.id_of("Ask at the desk").await.is_ok(), is_there, "{heading}");
     }

@@ -2,7 +2,6 @@
 #![expect(clippy::print_stdout, reason = "a run reports each seed as it goes")]
 
 mod coverage;
-mod exclusions;
 mod explore;
 mod history;
 mod model;
@@ -50,10 +49,6 @@ fn run(seeds: RangeInclusive<u64>) -> Result<()> {
             .iter()
             .filter(|one| seen.insert((one.promise, one.steps.len())))
         {
-            if let Some(fault) = exclusions::explaining(sites, failure).filter(|_| setting("HISTORY_ALL").is_none()) {
-                println!("seed {seed} met a known fault: {fault}");
-                continue;
-            }
             failed += 1;
             let shown = match failed <= shrunk_max {
                 true => explore::shrink(sites, failure)?,

@@ -141,6 +141,7 @@ pub(crate) static OPERATIONS: &[Operation] = &[
     operation("add_page", &["sources"], 3, Target::Nothing, &[], sources::add_page),
     operation("import_again", &["sources"], 3, Target::Filed, &[], sources::import_again),
     operation("change_page", &["sources"], 5, Target::Filed, &[&["rewrite", "change-beside", "change-beside", "move-section", "rename-page"]], sources::change_page),
+    operation("release", &["sources"], 1, Target::Filed, &[], sources::release),
     operation("drop_or_return_page", &["sources"], 1, Target::Filed, &[], sources::drop_or_return_page),
     operation("remove_source", &["sources"], 1, Target::Filed, &[], sources::remove_source),
 

@@ -104,3 +104,70 @@ fn a_move_keeps_an_edit_of_the_other_site() -> Result<()> {
         5 reconnect
     ")
 }
+
+#[test]
+#[rustfmt::skip]
+fn an_erased_row_stays_out_when_another_cell_changes() -> Result<()> {
+    holds(1, "
+        1 add_page by=Ana in=shop
+        2 erase_text of=1b
+        3 change_page of=1b change-beside
+    ")
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_section_that_had_left_the_trash_stays_out_after_an_erasure() -> Result<()> {
+    holds(1, "
+        1 add_page by=Ana in=shop
+        2 clear_project in=shop
+        3 empty_trash
+        4 erase_text of=1a
+        5 import_again of=1b
+    ")
+}
+
+#[test]
+#[rustfmt::skip]
+fn an_erased_section_stays_out_of_a_copy_of_the_tenant() -> Result<()> {
+    holds(1, "
+        1 add_page by=Ana in=shop
+        2 erase_text of=1a
+        3 change_tenant by-backup
+        4 import_again of=1b
+    ")
+}
+
+#[test]
+#[rustfmt::skip]
+fn retention_revives_no_retired_section() -> Result<()> {
+    holds(1, "
+        1 add_page by=Ana in=shop
+        2 retire of=1a
+        3 wait
+        4 prune
+        5 import_again of=1b
+    ")
+}
+
+#[test]
+#[rustfmt::skip]
+fn an_erased_section_stays_out_after_an_export_and_import() -> Result<()> {
+    holds(1, "
+        1 add_page by=Ana in=shop
+        2 erase_text of=1b
+        3 change_tenant by-export
+        4 change_page of=1b change-beside
+    ")
+}
+
+#[test]
+#[rustfmt::skip]
+fn an_erased_row_stays_out_when_the_other_site_imports() -> Result<()> {
+    holds(2, "
+        1 add_page by=Ana in=shop
+        2 erase_text of=1b
+        3 change_page by=Kei of=1b change-beside
+        4 change_page by=Kei of=1b move-section
+    ")
+}

@@ -19,6 +19,7 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::governance::projects::Projects;
 use waggle_domain::graph::record::Record;
+use waggle_domain::query::tenant_restore::{pages, section_pages};
 use waggle_domain::state::recovery::{Difference, RestorePage};
 use waggle_domain::state::tables::typed::TenantRows;
 
@@ -79,7 +80,8 @@ pub(super) fn run(mut args: Args) -> Result<()> {
     let cluster = patiently(|| admin.get("/api/admin/cluster"))?;
     args.selection.cluster_id = cluster["cluster_id"].as_str().map(str::to_owned);
     let (args, tenant) = (&args, args.selection.tenant.as_ref().context("pass --tenant")?);
-    let has_records = cluster["format_version"].as_u64() >= Some(FormatVersion::FIFTH.0.into());
+    let format = cluster["format_version"].as_u64();
+    let has_records = format >= Some(FormatVersion::FIFTH.0.into());
     if args.erasures.are_given() && !has_records {
         return Err(
             Failure::new(failure::CONFLICT, "repeating or overriding an erasure needs format 5")
@@ -173,7 +175,7 @@ pub(super) fn run(mut args: Args) -> Result<()> {
             }
         }
         repeated.missing(rows).for_each(|record| report.leave_out(&record));
-        target.send_all(rows, has_records, &query, dir.path(), &mut report)
+        target.send_all(rows, format, &query, dir.path(), &mut report)
     })?;
     let again = format!("run this again with --replace {}", target.tenant);
     staged.map_err(|error| {
@@ -289,22 +291,23 @@ impl Remote<'_> {
     fn send_all(
         &self,
         rows: TenantRows<'_>,
-        with_passages: bool,
+        format: Option<u64>,
         query: &[(&str, String)],
         dir: &Path,
         report: &mut Report,
     ) -> Result<()> {
+        let with_passages = format >= Some(FormatVersion::FIFTH.0.into());
         std::thread::scope(|scope| {
-            let (sender, pages) = std::sync::mpsc::sync_channel::<RestorePage>(0);
+            let (sender, receiver) = std::sync::mpsc::sync_channel::<RestorePage>(0);
             let sending = scope.spawn(move || {
                 let (mut progress, mut count) = (Progress::new(), 0);
-                pages.into_iter().try_for_each(|page| {
+                receiver.into_iter().try_for_each(|page| {
                     count += page.contents.len();
                     progress.show(|| format!("compared {count} records"));
                     self.send(&page, query, dir, report)
                 })
             });
-            let read = waggle_domain::query::tenant_restore::pages(rows, &mut |mut page| {
+            let read = pages(rows, &mut |mut page| {
                 let hidden = |difference: &Difference| match difference {
                     Difference::Put(Record::Turn(turn, _), _) if with_passages => {
                         waggle_language::deleted::hidden_passages(rows, turn.id).map(Difference::Hide)
@@ -319,6 +322,12 @@ impl Remote<'_> {
                 more.extend(page.contents.iter().filter_map(spans));
                 page.contents.extend(more);
                 sender.send(page).ok().context("the upload has ended")
+            });
+            let read = read.and_then(|()| {
+                if format < Some(FormatVersion::NINTH.0.into()) {
+                    return Ok(());
+                }
+                section_pages(rows, &mut |page| sender.send(page).ok().context("the upload has ended"))
             });
             drop(sender);
             sending

@@ -3,7 +3,9 @@
 mod choose;
 mod convert;
 mod git;
+mod paths;
 mod program;
+mod release;
 mod tally;
 mod text_boxes;
 
@@ -19,7 +21,7 @@ use super::progress::Progress;
 use super::source::Upload;
 use super::vault;
 use crate::client::Client;
-use crate::commands::source::{Pages, Sources, pause};
+use crate::commands::source::{Pages, Sources, Support, pause};
 use crate::failure::{self, Failure};
 use crate::output::{agrees, print_error};
 use choose::{Chosen, File};
@@ -39,8 +41,12 @@ pub(super) struct Request<'a> {
     pub(super) source: Source,
     pub(super) modified_at: Option<jiff::Timestamp>,
     pub(super) dry_run: bool,
-    /// Most pages may go without a question.
+    /// Most pages may go, and held text may be released, without a question.
     pub(super) yes: bool,
+    /// The pages whose held text is to be stored.
+    pub(super) release: &'a [String],
+    /// The page that a single file becomes.
+    pub(super) page: Option<&'a str>,
 }
 
 /// `send_vault` imports the files that are no pages, and all of them into a cluster before format 8.
@@ -52,8 +58,8 @@ pub(super) fn import(
 ) -> Result<Value> {
     let is_named = request.source.is_named();
     let sources = Sources::new(client, &request.source);
-    let has_pages = sources.is_supported()?;
-    let chosen = Chosen::of(request.path, is_named, has_pages, progress);
+    let support = sources.support()?;
+    let chosen = Chosen::of(request.path, is_named, support >= Support::Pages, progress);
     let mut chosen = chosen.with_context(|| format!("read {}", request.path.display()))?;
     let mut tally = Tally::new(request.dry_run);
 
@@ -61,23 +67,30 @@ pub(super) fn import(
     let mut stored = Pages::default();
     if is_named {
         stored = sources.pages(true)?;
-        match chosen.pages.as_mut_slice() {
-            [file] if !chosen.is_folder => file.path = choose::page_of_file(&file.place, &stored.pages)?,
-            _ if chosen.is_folder => missing = Missing::of(&chosen, &stored, &request.source),
-            _ => {}
+        paths::assign(request, &mut chosen, &stored, &sources)?;
+        if chosen.is_folder {
+            missing = Missing::of(&chosen, &stored, &request.source);
         }
     }
-    let sender = Sender {
+    let mut options = json!({});
+    if support == Support::HeldText {
+        options = json!({"is_single_file": !chosen.is_folder, "skip_takeover": stored.nothing_to_take_over});
+    }
+    let mut sender = Sender {
         request,
         sources: &sources,
         missing: &missing,
         progress,
+        support,
+        options,
+        released: BTreeSet::new(),
     };
     let files = Vec::from_iter(&chosen.pages);
+    sender.released = release::confirm(&sender, &files, client)?;
     sender.confirm(&files, &stored)?;
     let moved = sender.moved_sections(&files, &stored)?;
     sender.send(&files, &moved, &mut tally)?;
-    missing.pages.retain(|key, _| !tally.renamed.contains_key(key));
+    missing.pages.retain(|key, _| !tally.continues(key));
     if !request.dry_run {
         progress.step("moving missing pages to the trash", None);
         sources.remove(&Vec::from_iter(missing.pages.keys().cloned()), &mut tally.batch)?;
@@ -142,6 +155,11 @@ struct Sender<'a> {
     sources: &'a Sources<'a>,
     missing: &'a Missing,
     progress: &'a Progress,
+    support: Support,
+    /// The arguments that only a cluster of format 9 takes.
+    options: Value,
+    /// The paths of the pages whose held text is stored.
+    released: BTreeSet<String>,
 }
 
 impl Sender<'_> {
@@ -159,11 +177,7 @@ impl Sender<'_> {
         }
         // Pages that were only moved do not go.
         let tally = self.dry_run(files, &[])?;
-        let going = missing
-            .pages
-            .keys()
-            .filter(|key| !tally.renamed.contains_key(*key))
-            .count();
+        let going = missing.pages.keys().filter(|key| !tally.continues(key)).count();
         if !is_most(going) {
             return Ok(());
         }
@@ -214,6 +228,7 @@ impl Sender<'_> {
             sources,
             missing,
             progress,
+            ..
         } = self;
         let doing = if tally.dry_run { "comparing" } else { "importing" };
         let mut batch = Vec::new();
@@ -223,13 +238,18 @@ impl Sender<'_> {
             match file.text() {
                 Ok(text) => {
                     bytes += text.len();
-                    batch.push(json!({"path": file.path, "text": text, "committed_at": file.committed_at}));
+                    let mut sent = json!({"path": file.path, "text": text, "committed_at": file.committed_at});
+                    if self.support == Support::HeldText {
+                        sent["reader"] = json!(file.reader());
+                        sent["release"] = json!(self.released.contains(&file.path));
+                    }
+                    batch.push(sent);
                 }
                 Err(error) => tally.add_unread(&file.path, &error),
             }
             let is_full = batch.len() >= FILES_ENOUGH || bytes >= BYTES_ENOUGH || number + 1 == files.len();
             if is_full && !batch.is_empty() {
-                let body = json!({
+                let mut body = json!({
                     "files": std::mem::take(&mut batch),
                     "missing": missing.keys,
                     "modified_at": request.modified_at.map(|at| at.to_string()),
@@ -237,6 +257,9 @@ impl Sender<'_> {
                     "moved": moved,
                     "dry_run": tally.dry_run,
                 });
+                for (name, value) in self.options.as_object().into_iter().flatten() {
+                    body[name] = value.clone();
+                }
                 let imported = sources.import(body).inspect_err(|_| {
                     if tally.has_new_text() {
                         print_error("Some pages were imported. Run this again to go on.");

@@ -36,7 +36,7 @@ pub(super) const UNKNOWN_FORMAT: &str = "the format was not recognised; `waggle 
 const NO_CONVERSATION: &str = "--session-id is for conversations, and this file contains memories";
 
 #[derive(clap::Args)]
-#[command(group = clap::ArgGroup::new("asks").args(["find_logs", "source"]))]
+#[command(group = clap::ArgGroup::new("asks").args(["find_logs", "source", "release"]).multiple(true))]
 pub struct Import {
     /// A file that `waggle export` or the original Waggle wrote; a Markdown note or vault (folder or ZIP); an export of mem0,
     /// ai-memory, Letta or the MCP memory server; a log of Claude Code, Codex, Gemini CLI, Cursor, Pi, Cline, OpenCode,
@@ -47,7 +47,8 @@ pub struct Import {
     /// Import the logs of the installed coding clients, after a preview.
     #[arg(long, conflicts_with_all = ["file", "tenant_id"])]
     find_logs: bool,
-    /// Import the logs that were found without asking. With --source, go on although most of its pages would go.
+    /// Import the logs that were found without asking. With --source, go on although most of its pages would go. With
+    /// --release, store the held text without asking.
     #[arg(long, requires = "asks")]
     yes: bool,
     #[command(flatten)]
@@ -58,6 +59,12 @@ pub struct Import {
     /// Make the project's source of this name match the folder, from any machine. Missing files go to the trash.
     #[arg(long, value_name = "NAME", requires = "documents", value_parser = crate::commands::source::source_name)]
     source: Option<String>,
+    /// Show the held text of this page, and then import it too. Can be repeated.
+    #[arg(long, value_name = "PAGE", requires = "documents")]
+    release: Vec<String>,
+    /// The path in the source at which a single file is stored, whatever page is there.
+    #[arg(long, value_name = "PATH", requires = "source")]
+    page: Option<String>,
     /// Put the memories of each user of a mem0 export where the SDKs look for that `user_id`.
     #[arg(long, requires = "project", conflicts_with = "find_logs")]
     per_user: bool,
@@ -237,7 +244,7 @@ fn import_path(path: &Path, args: Import, client: &Client) -> Result<Value> {
 
 fn import_documents(path: &Path, args: &Import, client: &Client) -> Result<Value> {
     if args.session_id.is_some() || args.has_options_for_memories() {
-        return usage("documents take only --project, --source, --yes and --dry-run");
+        return usage("documents take only --project, --source, --page, --release, --yes and --dry-run");
     }
     let request = documents::Request {
         path,
@@ -249,6 +256,8 @@ fn import_documents(path: &Path, args: &Import, client: &Client) -> Result<Value
         modified_at: modified_at(path),
         dry_run: args.how.dry_run,
         yes: args.yes,
+        release: &args.release,
+        page: args.page.as_deref(),
     };
     let progress = Progress::start();
     let send_vault = |upload: &Upload| {

@@ -123,6 +123,9 @@ fn of_command(command: &Command) -> Option<Activity> {
             curation(&notes.curate, &notes.changes).count("changed", notes.changes.len() as u64)
         }
         Command::UndoCuration(undo) => Activity::new("curation.undone", "delete", "node").on(&undo.memories),
+        Command::ChangeSections(change) if change.is_release => Activity::new("import.released", "create", "graph")
+            .count("nodes", change.remember.memories.len() as u64)
+            .count("changed", change.revised.len() as u64),
         Command::ChangeSections(change) if change.size() == change.removed.len() => {
             Activity::new("graph.node.deleted", "delete", "node").on(&change.removed)
         }
@@ -237,6 +240,7 @@ fn of_federation(federate: &Federate) -> Option<Activity> {
         | Action::Hide(_)
         | Action::HideSpans(..)
         | Action::NoteMoves(_)
+        | Action::MarkParts(_)
         | Action::Settle(_) => {
             return None;
         }

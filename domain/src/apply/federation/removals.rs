@@ -7,6 +7,7 @@ use super::generations::Renewal;
 use super::records::Records;
 use crate::apply::contribution::attribute_peers_edit;
 use crate::apply::removal;
+use crate::apply::transaction::section_rows;
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, MemoryId};
 use crate::base::removal_flag::RemovalFlag;
@@ -17,6 +18,7 @@ use crate::graph::attributes::Provenance;
 use crate::graph::hidden::HiddenSpans;
 use crate::graph::memory::{Evidence, Memory, Version};
 use crate::graph::removal::{HiddenPassages, RemovalCause};
+use crate::graph::section::{ErasedParts, project_digest};
 use crate::query::erasure::contribution::without_peers_edit;
 use crate::query::erasure::records::ErasedNames;
 use crate::query::ownership::{Act, Sources, is_evicted};
@@ -114,6 +116,29 @@ impl Records<'_, '_> {
             }
         }
         self.send_hidden_spans();
+    }
+
+    /// A peer may mark the sections that it could also erase. The project is the one that this site knows, whatever the peer says.
+    pub(super) fn mark_parts(&mut self, peer: &str, all: &[ErasedParts]) {
+        let sharing = self.tx.rows().sharing(peer);
+        for parts in all {
+            let rows = self.tx.rows();
+            let scope = rows.memory(parts.section).map(|memory| memory.scope);
+            let scope = scope.or_else(|| Some(rows.tombstone(parts.section)?.of?.scope));
+            if let Some(scope) = scope.filter(|scope| sharing.of_project(&scope.project).receive) {
+                let project = project_digest(&scope.project_key());
+                let mut parts = ErasedParts {
+                    project,
+                    ..parts.clone()
+                };
+                // The marks arrive before the tombstone, so an erasure that is already here is another one, which they must not weaken.
+                if rows.has_flag(RemovalFlag::erased(parts.section)) {
+                    parts.is_searched &= rows.has_flag(RemovalFlag::SectionSearched(parts.section));
+                    parts.spares_body &= rows.has_flag(RemovalFlag::OnlyHistoryErased(parts.section));
+                }
+                section_rows::mark_parts(self.tx, &parts);
+            }
+        }
     }
 
     /// A turn's spans travel beside its record, so that is offered again.

@@ -39,7 +39,11 @@ pub(in crate::apply) fn apply(tx: &mut Transaction<'_>, erasures: u64, items: &[
             Difference::Version(id, version) => {
                 replace(tx, TenantKey::Version(id, version.version), Row::Version(version))
             }
-            Difference::Put(..) | Difference::Remove(..) | Difference::Hide(_) | Difference::HideSpans(_) => {}
+            Difference::Put(..)
+            | Difference::Remove(..)
+            | Difference::Hide(_)
+            | Difference::HideSpans(_)
+            | Difference::Section(_) => {}
         }
     }
     Ok(())

@@ -6,7 +6,7 @@ use super::{
     change_state, delete_memory, expire_turn, hide_passages, hide_spans, put, record_link, reinstate, reopen_replaced,
     take_evidence, untrash,
 };
-use crate::apply::transaction::Transaction;
+use crate::apply::transaction::{Transaction, section_rows};
 use crate::base::format::FormatVersion;
 use crate::base::id::{EvidenceId, Item, LinkId, MemoryId, TurnId};
 use crate::base::scope::name_key;
@@ -193,7 +193,11 @@ fn inverses(rows: TenantRows<'_>, difference: &Difference) -> Vec<Difference> {
             let present = rows.session(&name_key(&session.project), &session.session_id);
             return Vec::from_iter(present.map(|present| Difference::Put(Record::Session(present), None)));
         }
-        Difference::Put(..) | Difference::Version(..) | Difference::Hide(_) | Difference::HideSpans(_) => {
+        Difference::Put(..)
+        | Difference::Version(..)
+        | Difference::Hide(_)
+        | Difference::HideSpans(_)
+        | Difference::Section(_) => {
             return Vec::new();
         }
     };
@@ -233,7 +237,8 @@ fn apply(tx: &mut Transaction<'_>, difference: Difference) {
             reinstate::link(tx, &link);
         }
         Difference::Put(Record::Tombstone(id, tombstone), _) => {
-            tx.put(TenantKey::Tombstone(id), Row::Tombstone(tombstone))
+            tx.put(TenantKey::Tombstone(id), Row::Tombstone(tombstone));
+            section_rows::note_guards_changed(tx);
         }
         Difference::Put(Record::Redirect(redirect), _) => {
             if let Some(survivor) = tx.rows().resolved(redirect.to) {
@@ -251,6 +256,7 @@ fn apply(tx: &mut Transaction<'_>, difference: Difference) {
         }
         Difference::Hide(passages) => hide_passages(tx, &passages),
         Difference::HideSpans(hidden) => hide_spans(tx, &hidden),
+        Difference::Section(record) => section_rows::restore(tx, &record),
         Difference::Remove(RemovedKind::Link, id) => {
             if let Some(link) = tx.rows().link(LinkId::from_bytes(id.bytes())) {
                 record_link(tx, &link, false);

@@ -34,6 +34,12 @@ pub fn without_marker(sentence: &str) -> &str {
     }
 }
 
+/// The number with which a sentence starts, if that could be a list's marker.
+pub fn leading_number(sentence: &str) -> Option<u16> {
+    let (first, _) = sentence.trim_start().split_once(char::is_whitespace)?;
+    first.strip_suffix(['.', ')'])?.parse().ok()
+}
+
 fn starts_item(rest: &str) -> bool {
     let line = rest.trim_start_matches([' ', '\t']);
     line.starts_with('\n') || line.split(char::is_whitespace).next().is_some_and(is_marker)

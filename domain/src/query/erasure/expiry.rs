@@ -2,16 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::base::format::FormatVersion;
 use crate::base::id::{Item, LinkId, MemoryId};
 use crate::base::kind::Relationship;
 use crate::base::time::Millis;
 use crate::governance::erasure::retention::Spared;
 use crate::graph::link::Link;
 use crate::graph::memory::Memory;
+use crate::graph::section::SectionRow;
 use crate::state::tables::typed::TenantRows;
 
 const PAGE: usize = 64;
 const LINKS_MAX: usize = Memory::LINKS_MAX as usize;
+/// How many of the memories that a note has replaced are looked at.
+const REPLACED_MAX: usize = 64;
 
 /// What a run would remove.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -92,13 +96,34 @@ pub(crate) fn is_still_prunable(rows: TenantRows<'_>, memory: &Memory, cutoff: M
 
 /// Age counts from the latest version, evidence or use. Use is recorded by the day, so it counts from the end of that day.
 fn is_expired(rows: TenantRows<'_>, memory: &Memory, cutoff: Millis) -> bool {
-    if memory.updated_at >= cutoff {
+    if memory.updated_at >= cutoff || is_kept_by_folder(rows, memory, cutoff) {
         return false;
     }
     let usage = rows.usage(memory.id);
     let newest = rows.evidence_of(memory, 1).pop();
     (usage.days == 0 || usage.last_day.plus(Millis::DAY) <= cutoff)
         && newest.is_none_or(|(_, evidence)| evidence.observed_at < cutoff)
+}
+
+/// Whether it is a section of a folder that was imported since the cutoff, or a note that stands in the place of one.
+fn is_kept_by_folder(rows: TenantRows<'_>, memory: &Memory, cutoff: Millis) -> bool {
+    if rows.format() < FormatVersion::NINTH {
+        return false;
+    }
+    let mut pending = vec![memory.clone()];
+    for _ in 0..REPLACED_MAX {
+        let Some(one) = pending.pop() else { break };
+        if SectionRow::of(&one).is_some_and(|(key, _)| rows.folder_imported_by(key.project, key.source) >= Some(cutoff))
+        {
+            return true;
+        }
+        if one.link_count > 0 {
+            let replaced = rows.targets(one.id, Relationship::Updates, LINKS_MAX).into_iter();
+            let replaced = replaced.filter_map(|id| rows.memory(id));
+            pending.extend(replaced.filter(|old| old.superseded_by == Some(one.id)));
+        }
+    }
+    false
 }
 
 fn dependents(rows: TenantRows<'_>, id: MemoryId) -> impl Iterator<Item = MemoryId> + use<> {

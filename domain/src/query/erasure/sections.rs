@@ -1,5 +1,7 @@
 //! What an erasure does differently to the sections of documents. From format 8.
 
+use std::collections::BTreeSet;
+
 use super::contribution::{NOBODY, Remainder};
 use super::search::Search;
 use crate::base::format::FormatVersion;
@@ -8,7 +10,9 @@ use crate::base::removal_flag::RemovalFlag;
 use crate::governance::erasure::{Contribution, Target};
 use crate::graph::attributes::{extension, facts, tags};
 use crate::graph::memory::Memory;
-use crate::graph::section::{SectionLocation, is_keeper, mark_of_erased_text, sentences};
+use crate::graph::section::{
+    ErasedParts, SectionLocation, digests, is_keeper, mark_of_erased_text, project_digest, sentences,
+};
 use crate::query::ownership::Sources;
 use crate::state::tables::typed::TenantRows;
 
@@ -79,21 +83,35 @@ impl Search<'_> {
             spanning.extend(self.spanned_sentences(body));
         }
         let project = memory.scope.project_key();
-        let mut marks = Vec::new();
-        for part in parts.into_iter().filter(|part| self.matches(part)).chain(spanning) {
-            marks.push(mark_of_erased_text(&project, part));
-        }
+        parts.retain(|part| self.matches(part));
+        parts.extend(spanning);
         // A text that spans sentences is in none of them, so all of the section stays out.
         let mut own_sentences = sentences::ranges(&memory.content).into_iter();
-        if own_sentences.any(|range| memory.content.get(range).is_some_and(|text| self.matches(text))) {
-            marks.push(RemovalFlag::SectionSearched(memory.id).key());
-        }
+        let is_searched = own_sentences.any(|range| memory.content.get(range).is_some_and(|text| self.matches(text)));
         // Its body may be imported again if the text was only in an earlier version, or in what is marked around it.
         let (label, body) = memory.content.split_once('\n').unwrap_or(("", &memory.content));
-        let is_in_label = label.split(" › ").any(|part| self.matches(part));
-        if !self.matches(&memory.content) || (is_in_label && !self.matches(body)) {
-            marks.push(RemovalFlag::OnlyHistoryErased(memory.id).key());
+        let is_in_heading = label.split(" › ").any(|part| self.matches(part));
+        let spares_body = !self.matches(&memory.content) || (is_in_heading && !self.matches(body));
+        if rows.format() >= FormatVersion::NINTH {
+            // Digests ignore tags. If the text is inside one, a mark would hit only the words around it, so the whole section stays out.
+            let is_in_tag = |part: &&str| self.matches(part) && !self.matches(&digests::without_markup(part));
+            let (in_tags, plain): (Vec<_>, Vec<_>) = parts.into_iter().partition(is_in_tag);
+            let mut all = BTreeSet::from_iter(plain.into_iter().flat_map(digests::of_erased));
+            all.extend(in_tags.iter().map(|part| digests::of_words(part)));
+            let is_complete = all.len() <= ErasedParts::PARTS_MAX && in_tags.is_empty();
+            return Some(Target::Parts(ErasedParts {
+                section: memory.id,
+                project: project_digest(&project),
+                parts: all.into_iter().take(ErasedParts::PARTS_MAX).collect(),
+                is_searched: is_searched && is_complete,
+                spares_body,
+                is_in_heading,
+                holders: Vec::new(),
+            }));
         }
+        let mut marks = Vec::from_iter(parts.into_iter().map(|part| mark_of_erased_text(&project, part)));
+        marks.extend(is_searched.then(|| RemovalFlag::SectionSearched(memory.id).key()));
+        marks.extend(spares_body.then(|| RemovalFlag::OnlyHistoryErased(memory.id).key()));
         marks.sort();
         marks.dedup();
         marks.retain(|mark| !rows.has_flag_key(*mark));

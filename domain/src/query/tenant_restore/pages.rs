@@ -7,6 +7,7 @@ use crate::graph::link::Link;
 use crate::graph::memory::{Memory, Tombstone};
 use crate::graph::record::{Record, Redirect};
 use crate::graph::removal::RemovedKind;
+use crate::graph::section::SectionKey;
 use crate::graph::transcript::{Session, Turn};
 use crate::query::trash::{FIRST_ID, LAST_ID};
 use crate::state::recovery::{Difference, RestorePage};
@@ -16,6 +17,8 @@ use crate::state::tables::typed::TenantRows;
 const PAGE_BYTES: usize = 2 << 20;
 /// Rows read at once.
 const ROWS: usize = 64;
+/// The rows of sections in one page.
+const SECTIONS: usize = 512;
 
 /// Walks a list that is read in parts, each after the last item of the one before.
 pub(crate) fn walk<T: Clone>(read: impl Fn(Option<&T>) -> Vec<T>) -> impl Iterator<Item = T> {
@@ -114,4 +117,31 @@ pub fn pages<E>(rows: TenantRows<'_>, send: &mut dyn FnMut(RestorePage) -> Resul
             .chain(redirects)
             .map(plain),
     )
+}
+
+/// The rows of its sections, for a cluster of format 9.
+#[doc(hidden)]
+pub fn section_pages<E>(rows: TenantRows<'_>, send: &mut dyn FnMut(RestorePage) -> Result<(), E>) -> Result<(), E> {
+    let [first, last] = [0, 0xff].map(|byte| SectionKey {
+        project: u64::from_be_bytes([byte; 8]),
+        source: u64::from_be_bytes([byte; 8]),
+        page: u64::from_be_bytes([byte; 8]),
+        memory: MemoryId::from_bytes([byte; 16]),
+    });
+    let searched_at = rows.last_text_erasure();
+    let mut next = Some(first);
+    while let Some(from) = next.take() {
+        let mut found = rows.sections_between(from, last, SECTIONS + 1);
+        if found.len() > SECTIONS {
+            next = found.pop().map(|(key, _)| key);
+        }
+        let records = found
+            .into_iter()
+            .map(|(key, row)| rows.section_record(key, row, searched_at));
+        let contents = Vec::from_iter(records.map(|record| Difference::Section(Box::new(record))));
+        if !contents.is_empty() {
+            send(page(rows, contents, None))?;
+        }
+    }
+    Ok(())
 }

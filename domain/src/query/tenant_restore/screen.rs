@@ -13,6 +13,7 @@ use crate::graph::link::Link;
 use crate::graph::memory::{Evidence, Vector};
 use crate::graph::record::{MemoryRecord, Record};
 use crate::graph::removal::{RemovalCause, RemovedKind};
+use crate::graph::section::{Presence, SectionRecord};
 use crate::graph::transcript::Session;
 use crate::query::erasure::contribution::NOBODY;
 use crate::query::erasure::records::{ErasedNames, stored_at};
@@ -255,6 +256,10 @@ impl Screen<'_> {
             }
             Difference::Hide(passages) => return !self.rows.was_erased(passages.turn),
             Difference::HideSpans(hidden) => return !self.rows.was_erased(hidden.turn),
+            Difference::Section(record) => {
+                self.section(record);
+                return true;
+            }
             Difference::Put(Record::Redirect(_), _) => return true,
             Difference::Remove(..) => return false,
         };
@@ -264,6 +269,22 @@ impl Screen<'_> {
             self.report.unsearched.push((kind, id));
         }
         !is_erased && is_searched
+    }
+
+    /// If the backup's memory does not return, its row must say why, or an import into a copy would store its text again.
+    fn section(&self, record: &mut SectionRecord) {
+        let id = record.key.memory;
+        if self.is_erased(id) {
+            if record.row.presence == Presence::Live {
+                record.row.presence = Presence::Gone;
+            }
+            record.is_erased = true;
+            record.parts = self.rows.erased_parts(self.rows.follow(id)).or(record.parts.take());
+        } else if record.row.presence == Presence::Live
+            && self.searched_at.is_some_and(|at| self.rows.is_unsearched(id, at))
+        {
+            record.row.presence = Presence::Held;
+        }
     }
 
     fn lost_history(&self, id: MemoryId, version: u32) -> bool {

@@ -2,6 +2,7 @@
 
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::scope::Scope;
+use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
 
 use super::front::Front;
@@ -161,7 +162,9 @@ pub struct Page {
     pub valid_from: Option<Millis>,
     pub valid_to: Option<Millis>,
     pub(super) parts: Vec<Part>,
-    /// The digests of its units before redaction, which are never stored.
+    /// The name and version of the program that converted the file. Empty if the importer has not said.
+    pub reader: String,
+    /// The short digests of its units before redaction, which are never stored.
     pub unmasked: Vec<u64>,
     pub warnings: Vec<String>,
 }
@@ -219,14 +222,24 @@ impl Page {
             valid_from: fields.valid_from,
             valid_to: fields.valid_to,
             parts,
+            reader: String::new(),
             unmasked: Vec::new(),
             warnings,
         })
     }
 
+    /// As a section's row has it. It is `None` for a file that needs no conversion, which every importer reads alike.
+    pub fn reader_digest(&self) -> Option<u64> {
+        let digest = match self.reader.as_str() {
+            "" => 0,
+            reader => Fingerprint::of("reader", reader).0,
+        };
+        is_converted(&self.file).then_some(digest)
+    }
+
     /// Gives `mask` every text that may be stored.
     pub fn redact<E>(&mut self, mut mask: impl FnMut(&mut String) -> Result<(), E>) -> Result<(), E> {
-        self.unmasked = Units::of(self).all.iter().map(|unit| unit.digest).collect();
+        self.unmasked = Units::of(self).all.iter().map(|unit| unit.short).collect();
         let fields = [
             &mut self.path,
             &mut self.title,
@@ -260,6 +273,11 @@ impl Page {
         }
         Ok(())
     }
+}
+
+/// Whether a file's text is what a converter made of it.
+pub fn is_converted(path: &str) -> bool {
+    Syntax::of(path) == Some(Syntax::Converted) || path.to_ascii_lowercase().ends_with(".pdf")
 }
 
 /// Whether a file says that it is a draft, or is in Jekyll's folder for those.

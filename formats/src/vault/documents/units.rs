@@ -1,9 +1,13 @@
 //! A page as a row of units, and the sections that runs of them make. A unit is a sentence, a table's row or a line of code.
+//!
+//! A unit has two digests. The *short* one of format 8 is in its section's place, which every site reads. Units are compared by the *long*
+//! one, which only a section's row has. [`Units::lengthen`] stands in for the long digests where a row lacks them.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Range, RangeInclusive};
 
 use waggle_domain::base::statement::Fingerprint;
-use waggle_domain::graph::section::{SectionLocation, sentences};
+use waggle_domain::graph::section::{SectionLocation, digests, sentences};
 
 use super::page::{Block, Page};
 use crate::vault::body::one_line;
@@ -12,7 +16,7 @@ use crate::vault::parts::cut;
 
 const STARTS_BLOCK: u64 = 1;
 const ENDS_BLOCK: u64 = 2;
-/// Only these bits of a digest depend on emphasis, punctuation and case, so an erased unit is known by the others.
+/// Only these bits of a short digest depend on emphasis, punctuation and case, so an erased unit is known by the others.
 const SPELLING: u64 = 0xffff;
 /// A frame takes at most this much of a section's room, so that a wide table's parts still have rows.
 const FRAME_BYTES_COUNTED: usize = TEXT_BYTES_MAX / 2;
@@ -21,11 +25,21 @@ const FRAME_BYTES_MAX: usize = 2 * TEXT_BYTES_MAX;
 
 /// Two bits of a unit's digest say whether the unit starts or ends a block. This is the digest without them, which depends only on the
 /// text.
-pub const fn text_digest(digest: u64) -> u64 {
+pub const fn text_digest(digest: u128) -> u128 {
+    digest & !((STARTS_BLOCK | ENDS_BLOCK) as u128)
+}
+
+/// The same for a short digest.
+pub const fn short_text_digest(digest: u64) -> u64 {
     digest & !(STARTS_BLOCK | ENDS_BLOCK)
 }
 
-/// Prose is the same however it is wrapped and numbered.
+/// The part of a short digest that depends only on the words.
+pub const fn short_words(digest: u64) -> u64 {
+    digest & !SPELLING
+}
+
+/// A short digest, like the following. Prose is the same however it is wrapped and numbered.
 pub fn digest_of_sentence(text: &str) -> u64 {
     let words = Vec::from_iter(sentences::without_marker(text).split_whitespace());
     digest_of_line(&words.join(" "))
@@ -40,12 +54,12 @@ pub fn digest_of_line(text: &str) -> u64 {
     }
     let of_words = Fingerprint::of("words", &words.join(" ")).0 & !SPELLING;
     let of_spelling = Fingerprint::of("unit", text).0 & SPELLING;
-    text_digest((of_words | of_spelling) & SectionLocation::UNIT_MASK)
+    short_text_digest((of_words | of_spelling) & SectionLocation::UNIT_MASK)
 }
 
 /// The digests of the units that have the same words.
-pub const fn spellings(digest: u64) -> RangeInclusive<u64> {
-    (digest & !SPELLING)..=(digest | SPELLING)
+pub const fn spellings(digest: u128) -> RangeInclusive<u128> {
+    (digest & !(u64::MAX as u128))..=(digest | u64::MAX as u128)
 }
 
 /// The digest of the innermost heading in a label.
@@ -56,32 +70,32 @@ pub fn heading_of(label: &str) -> u64 {
 
 pub struct Unit {
     pub part: usize,
-    pub digest: u64,
+    pub digest: u128,
+    pub short: u64,
     block: usize,
     range: Range<usize>,
 }
 
+#[derive(Default)]
 pub struct Units {
     pub all: Vec<Unit>,
     /// Of each part: its file and its headings, and the digest of the last.
     pub labels: Vec<String>,
     pub headings: Vec<u64>,
     blocks: Vec<Block>,
+    /// The units by [`short_words`].
+    by_short: BTreeMap<u64, Vec<usize>>,
 }
 
 impl Units {
     pub fn of(page: &Page) -> Self {
-        let mut units = Self {
-            all: Vec::new(),
-            labels: Vec::new(),
-            headings: Vec::new(),
-            blocks: Vec::new(),
-        };
+        let mut units = Self::default();
         for (number, part) in page.parts.iter().enumerate() {
             let mut titles = vec![page.path.as_str(), page.title.as_str()];
             titles.extend(part.headings.iter().map(String::as_str));
             titles.retain(|title| !title.is_empty());
             titles.dedup();
+            let first = units.all.len();
             let whole = one_line(&titles.join(" › "));
             let label = whole.split_at(whole.floor_char_boundary(LABEL_BYTES_MAX)).0.trim_end();
             // A heading that the label has no room for stays in the text.
@@ -93,8 +107,78 @@ impl Units {
             }
             units.headings.push(heading_of(label));
             units.labels.push(label.to_owned());
+            units.finish_part(first);
         }
         units
+    }
+
+    /// Gives the units from `first` on their long digests. A leading number is a list's marker only if another item continues it.
+    fn finish_part(&mut self, first: usize) {
+        let mut counts = BTreeMap::<u16, usize>::new();
+        for number in (first..self.all.len()).filter_map(|unit| sentences::leading_number(self.text(unit))) {
+            *counts.entry(number).or_default() += 1;
+        }
+        let is_in_list = |number: u16| {
+            let around = counts.range(number.saturating_sub(1)..=number.saturating_add(1));
+            around.map(|(_, count)| count).sum::<usize>() > 1
+        };
+        for number in first..self.all.len() {
+            let text = self.text(number);
+            let digest = match &self.blocks[self.all[number].block].frame {
+                Some(frame) if !frame.before.starts_with('|') => digests::of_unit(text),
+                None if sentences::leading_number(text).is_none_or(is_in_list) => {
+                    digests::of_unit(&digests::without_markup(sentences::without_marker(text)))
+                }
+                _ => digests::of_unit(&digests::without_markup(text)),
+            };
+            let unit = &mut self.all[number];
+            unit.digest = text_digest(digest) | u128::from(unit.short & (STARTS_BLOCK | ENDS_BLOCK));
+            self.by_short.entry(short_words(unit.short)).or_default().push(number);
+        }
+    }
+
+    /// Long digests that compare with this page's units as a place's short ones do.
+    pub fn lengthen(&self, place: &SectionLocation) -> Vec<u128> {
+        let mut all = Vec::new();
+        let mut used = BTreeSet::new();
+        let mut next: usize = 0;
+        for short in place.units.iter().copied() {
+            let differs = |unit: usize| short_text_digest(self.all[unit].short) != short_text_digest(short);
+            // Sentences that differ only in a leading number have one short digest, so the order decides.
+            let rank = |unit: &usize| {
+                (
+                    differs(*unit),
+                    self.heading(*unit) != place.heading,
+                    used.contains(unit),
+                    unit.abs_diff(next),
+                )
+            };
+            let alike = self.by_short.get(&short_words(short)).into_iter().flatten().copied();
+            let Some(unit) = alike.min_by_key(rank) else {
+                all.push(u128::from(short_words(short)) << 64 | u128::from(short));
+                continue;
+            };
+            let own = self.all[unit].digest;
+            all.push(match differs(unit) {
+                true => spellings(own).start() | u128::from(short),
+                false => text_digest(own) | u128::from(short & (STARTS_BLOCK | ENDS_BLOCK)),
+            });
+            used.insert(unit);
+            next = unit + 1;
+        }
+        all
+    }
+
+    /// Whether the page has a unit with the text of a short digest.
+    pub fn has_short(&self, digest: u64) -> bool {
+        let mut alike = self.by_short.get(&short_words(digest)).into_iter().flatten();
+        alike.any(|unit| short_text_digest(self.all[*unit].short) == short_text_digest(digest))
+    }
+
+    /// Whether two units are rows of one table, or lines of one piece of code.
+    pub fn share_frame(&self, one: usize, other: usize) -> bool {
+        let block = self.all[one].block;
+        block == self.all[other].block && self.blocks[block].frame.is_some()
     }
 
     fn add(&mut self, part: usize, mut block: Block) {
@@ -114,7 +198,8 @@ impl Units {
             let text = block.text.get(range.clone()).unwrap_or_default();
             self.all.push(Unit {
                 part,
-                digest: match block.frame {
+                digest: 0,
+                short: match block.frame {
                     Some(_) => digest_of_line(text),
                     None => digest_of_sentence(text),
                 },
@@ -123,8 +208,8 @@ impl Units {
             });
         }
         if let Some(own) = self.all.get_mut(first..).filter(|own| !own.is_empty()) {
-            own[0].digest |= STARTS_BLOCK;
-            own[own.len() - 1].digest |= ENDS_BLOCK;
+            own[0].short |= STARTS_BLOCK;
+            own[own.len() - 1].short |= ENDS_BLOCK;
         }
         self.blocks.push(block);
     }
@@ -148,8 +233,12 @@ impl Units {
         self.headings[self.all[number].part]
     }
 
-    pub fn digests(&self, run: &[usize]) -> Vec<u64> {
+    pub fn digests(&self, run: &[usize]) -> Vec<u128> {
         run.iter().map(|number| self.all[*number].digest).collect()
+    }
+
+    pub fn short_digests(&self, run: &[usize]) -> Vec<u64> {
+        run.iter().map(|number| self.all[*number].short).collect()
     }
 
     /// A section's content. It starts with the label, so that equal words in two places stay two memories.

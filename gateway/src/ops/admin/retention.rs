@@ -65,6 +65,8 @@ output! {
         #[serde(flatten)]
         policy: RetentionPolicy,
         recent_runs: Vec<RetentionRun>,
+        /// The sources of documents whose folders were imported within the period. None of their sections expires.
+        spared_sources?: u64,
     }
 
     pub(crate) struct RetentionRun {
@@ -100,6 +102,8 @@ output! {
         run: RetentionRun,
         dry_run: bool,
         policy: RetentionPolicy,
+        /// As in the status.
+        spared_sources?: u64,
     }
 }
 
@@ -110,8 +114,8 @@ impl Operation for GetRetention {
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
-        let (tenant, row) = call(cx, &self.tenant_id.0, None).await?;
-        Ok(status_of(&tenant, &row).into())
+        let (tenant, row, spared_sources) = call(cx, &self.tenant_id.0, None).await?;
+        Ok(status_of(&tenant, &row, spared_sources).into())
     }
 }
 
@@ -127,8 +131,8 @@ impl Operation for SetRetention {
             days: self.retention_days,
             interval_hours: self.prune_interval_hours,
         });
-        let (tenant, row) = call(cx, &self.tenant_id.0, Some(action)).await?;
-        Ok(status_of(&tenant, &row).into())
+        let (tenant, row, spared_sources) = call(cx, &self.tenant_id.0, Some(action)).await?;
+        Ok(status_of(&tenant, &row, spared_sources).into())
     }
 }
 
@@ -143,7 +147,7 @@ impl Operation for PruneRetention {
             batch_size: self.batch_size,
             dry_run: self.dry_run,
         });
-        let (tenant, row) = call(cx, &self.tenant_id.0, Some(action)).await?;
+        let (tenant, row, spared_sources) = call(cx, &self.tenant_id.0, Some(action)).await?;
         let mut run = runs_of(&tenant, &row, 1).pop().ok_or_else(Fault::internal)?;
         if self.dry_run {
             run.run_id = None;
@@ -151,6 +155,7 @@ impl Operation for PruneRetention {
         Ok(Reply::from(PruneResult {
             run,
             dry_run: self.dry_run,
+            spared_sources,
             policy: policy_of(&tenant, &row),
         }))
     }
@@ -163,7 +168,7 @@ impl Operation for ListRetentionRuns {
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
-        let (tenant, row) = call(cx, &self.tenant_id.0, None).await?;
+        let (tenant, row, _) = call(cx, &self.tenant_id.0, None).await?;
         let runs = runs_of(&tenant, &row, self.limit.0 as usize);
         // Waggle's clients expect an array, and a structured reply is always an object.
         let body = Json(&runs).into_response();
@@ -173,17 +178,19 @@ impl Operation for ListRetentionRuns {
     }
 }
 
-async fn call(cx: &Context<'_>, named: &str, action: Option<Action>) -> Result<(TenantId, Retention), Fault> {
+/// The number is that of the spared sources.
+async fn call(cx: &Context<'_>, named: &str, action: Option<Action>) -> Result<(TenantId, Retention, u64), Fault> {
     let tenant = target(cx, named).await?;
     let reply = send_to(cx, &tenant, wire::RetentionRequest { context: None, action }).await?;
     match decode_row(RowKind::Retention, &reply.row) {
-        Ok(Row::Retention(row)) => Ok((tenant, *row)),
+        Ok(Row::Retention(row)) => Ok((tenant, *row, reply.spared_sources)),
         _ => Err(Fault::internal()),
     }
 }
 
-fn status_of(tenant: &TenantId, row: &Retention) -> RetentionStatus {
+fn status_of(tenant: &TenantId, row: &Retention, spared_sources: u64) -> RetentionStatus {
     RetentionStatus {
+        spared_sources,
         policy: policy_of(tenant, row),
         recent_runs: runs_of(tenant, row, RECENT_RUNS),
     }

@@ -4,15 +4,24 @@ import { useRef, useState } from "preact/hooks";
 import { capitalize, count } from "../ui/format.ts";
 import { Spinner } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
-import { upload, type Page } from "./api.ts";
+import { upload, type Held, type Page } from "./api.ts";
+import { ReleaseHeld } from "./ReleaseHeld.tsx";
 import { ACCEPTED } from "./read.ts";
 
 const FILES_MAX = 200;
+
+/** A file whose held text can be released. */
+interface Waiting {
+    held: Held;
+    file: File;
+    replaced?: Page;
+}
 
 interface Outcome {
     name: string;
     text: string;
     hasFailed?: boolean;
+    waiting?: Waiting;
 }
 
 export interface Uploads {
@@ -39,6 +48,18 @@ export function useUploads(onReplaced?: (path: string) => void): Uploads {
     const queue = useRef(Promise.resolve());
     const [outcomes, setOutcomes] = useState<Outcome[]>([]);
     const [progress, setProgress] = useState("");
+    const [reviewed, setReviewed] = useState<Waiting>();
+    const release = async (waiting: Waiting) => {
+        const { file, replaced, held } = waiting;
+        // Unless the stored page has stayed, the first upload has given it the file's name.
+        const unreplaced = held.keeps_page ? replaced : undefined;
+        const { notes } = await upload(replaced?.project ?? project, file, unreplaced, true);
+        const outcome = { name: file.name, text: notes.map(capitalize).join(" ") };
+        setOutcomes((all) => all.map((one) => (one.waiting === waiting ? outcome : one)));
+        setReviewed(undefined);
+        if (replaced) onReplaced?.(file.name.normalize("NFC"));
+        changed(`Stored ${file.name}.`);
+    };
     const run = async (files: File[], replaced?: Page) => {
         const done: Outcome[] = [];
         for (const file of files) {
@@ -46,9 +67,10 @@ export function useUploads(onReplaced?: (path: string) => void): Uploads {
             try {
                 const refusal = refusalOf(file, files, replaced);
                 if (refusal) throw new Error(refusal);
-                const notes = await upload(replaced?.project ?? project, file, replaced);
-                done.push({ name: file.name, text: notes.map(capitalize).join(" ") });
-                if (replaced) onReplaced?.(file.name.normalize("NFC"));
+                const { notes, held } = await upload(replaced?.project ?? project, file, replaced);
+                const waiting = held && { held, file, replaced };
+                done.push({ name: file.name, text: notes.map(capitalize).join(" "), waiting });
+                if (replaced && !held?.keeps_page) onReplaced?.(file.name.normalize("NFC"));
             } catch (error) {
                 const why = capitalize(error instanceof Error ? error.message : "");
                 done.push({ name: file.name, text: `Not stored. ${why}`, hasFailed: true });
@@ -56,7 +78,7 @@ export function useUploads(onReplaced?: (path: string) => void): Uploads {
             setOutcomes([...done]);
         }
         setProgress("");
-        const stored = done.filter(({ hasFailed }) => !hasFailed).length;
+        const stored = done.filter(({ hasFailed, waiting }) => !hasFailed && !waiting?.held.keeps_page).length;
         if (stored) changed(`Stored ${count(stored, "document")}.`);
     };
     const send = (files: File[], replaced?: Page) => {
@@ -85,15 +107,17 @@ export function useUploads(onReplaced?: (path: string) => void): Uploads {
             {progress && <Spinner>{progress}</Spinner>}
             {outcomes.length > 0 && (
                 <ul class="stack outcomes" aria-label="Uploads" aria-live="polite">
-                    {outcomes.map(({ name, text, hasFailed }, at) => (
+                    {outcomes.map(({ name, text, hasFailed, waiting }, at) => (
                         <li key={at} class={hasFailed ? "notice error" : "notice"}>
                             <span>
                                 <strong>{name}</strong>: {text}
                             </span>
+                            {waiting && <button type="button" onClick={() => setReviewed(waiting)}>Show held text</button>}
                         </li>
                     ))}
                 </ul>
             )}
+            {reviewed && <ReleaseHeld name={reviewed.file.name} held={reviewed.held} onRelease={() => release(reviewed)} onClose={() => setReviewed(undefined)} />}
         </>
     );
     return { send, choose, view };

@@ -2,7 +2,7 @@
 import { ApiError, patiently, request } from "../api/client.ts";
 import type { Schemas } from "../api/types.ts";
 import { EVERYWHERE } from "../context/load.ts";
-import { readFile } from "./read.ts";
+import { readerOf, readFile } from "./read.ts";
 
 /** The source of the files that people drop into Studio. */
 export const UPLOADS = "Uploads";
@@ -44,28 +44,49 @@ export async function loadSections({ project, source, key }: Page) {
 export const removePage = ({ project, source, key }: Page) =>
     request("POST", "api/sources/remove", { body: { project, source, pages: [key] } });
 
-/** Stores a file as the page with its name, or in the place of `replaced`. Returns what to tell the person. */
-export async function upload(project: string, file: File, replaced?: Page): Promise<string[]> {
+export type Held = Schemas["HeldText"];
+
+export interface Uploaded {
+    /** What to tell the person. */
+    notes: string[];
+    /** The text that was not stored, and waits for a release. */
+    held?: Held;
+}
+
+/** Stores a file as the page with its name, or in the place of `replaced`. With `release`, its held text is stored too. */
+export async function upload(project: string, file: File, replaced?: Page, release?: true): Promise<Uploaded> {
     const path = file.name.normalize("NFC");
     const text = await readFile(file);
     const stored = await pagesOf(project, UPLOADS);
-    const namesake = stored.find((page) => page.path === path);
+    const namesake = stored.find((page) => page.path.normalize("NFC") === path);
     if (replaced && namesake && namesake.key !== replaced.key) {
         throw new Error("Another document here has this name. Rename the file, or replace that one.");
     }
     const renamed = namesake ? undefined : replaced;
-    const body = { project, source: UPLOADS, files: [{ path, text }], missing: renamed ? [renamed.key] : [] };
+    const committed_at = new Date(Math.min(file.lastModified, Date.now())).toISOString();
+    const files = [{ path: namesake?.path ?? path, text, committed_at, reader: readerOf(file), release }];
+    const body = { project, source: UPLOADS, files, missing: renamed ? [renamed.key] : [] };
     const { pages } = await patiently(() => request<Schemas["PagesImported"]>("POST", "api/sources/import", { body }));
     const [page] = pages;
     if (!page || page.refusal) throw new Error(page?.refusal);
     if (page.is_draft) throw new Error("It is marked as a draft, so nothing of it was stored.");
+    const held = page.held?.released ? undefined : (page.held ?? undefined);
+    if (held?.keeps_page) {
+        const why = "It was read differently before, and what was corrected or erased in it cannot be found again.";
+        return { notes: ["The stored document stays as it is.", why], held };
+    }
     // Only now, so that a file that cannot be read costs nothing.
     if (renamed && !page.renamed_from) await removePage(renamed);
     const isChanged = !!(page.created ?? page.updated ?? page.removed ?? page.returned ?? page.renamed_from);
     const replacement = isChanged ? "Replaced. Agents now get only the new text." : "It has not changed.";
-    const notes = [(namesake ?? replaced) ? replacement : "Added.", ...(page.warnings ?? [])];
-    if (page.conflicts?.length)
+    const notes = held
+        ? ["Some text is held and not stored, because it may be what somebody has erased."]
+        : [release ? "Stored with its held text." : (namesake ?? replaced) ? replacement : "Added."];
+    // The last warning then names the command that releases the text.
+    notes.push(...(page.warnings ?? []).slice(0, held ? -1 : undefined));
+    if (page.conflicts?.some(({ reason }) => reason !== "erased"))
         notes.push("Where somebody had corrected a section that the file changes, the file’s text holds now.");
     if (page.has_copy) notes.push("The project also has this page from elsewhere.");
-    return notes;
+    if (page.conflicts?.some(({ reason }) => reason === "erased")) notes.push("What was deleted or erased stays out.");
+    return { notes, held };
 }

@@ -8,6 +8,16 @@ const CONVERTERS = new Map([
     ["pdf", "pdf.js"],
 ]);
 
+/** The server compares these with a page's last import. Raise a number whenever that converter's output changes. */
+const READERS = new Map([
+    ["docx", "Studio's Word reader 1"],
+    ["pdf", "Studio's PDF reader 1"],
+]);
+
+const extensionOf = (file: File) => /\.([^.]+)$/.exec(file.name)?.[1]?.toLowerCase() ?? "";
+
+export const readerOf = (file: File) => READERS.get(extensionOf(file));
+
 export const ACCEPTED = [...TEXT_FILES, ...CONVERTERS.keys()].map((extension) => `.${extension}`).join();
 
 const FILE_BYTES_MAX = 100 * 2 ** 20;
@@ -52,7 +62,7 @@ async function convert(script: string, bytes: ArrayBuffer): Promise<string> {
 }
 
 export async function readFile(file: File): Promise<string> {
-    const extension = /\.([^.]+)$/.exec(file.name)?.[1]?.toLowerCase() ?? "";
+    const extension = extensionOf(file);
     const converter = CONVERTERS.get(extension);
     if (!converter && !TEXT_FILES.includes(extension)) {
         throw new Error("Studio reads Word (.docx), PDF, Markdown and text files. Save it as one of those.");

@@ -64,7 +64,7 @@ fn relatives<'i>(import: &'i Import<'_>, matching: &Matching<'_>) -> Vec<(usize,
             .digests
             .iter()
             .flatten()
-            .filter(|digest| matching.has(**digest))
+            .filter(|digest| matching.units.has_short(**digest))
             .count();
         if shared > 0 {
             all.push((shared, candidate));
@@ -85,13 +85,13 @@ pub(super) fn take_over(import: &Import<'_>, page: &Page, matching: &mut Matchin
         let continued = old
             .digests
             .iter()
-            .filter(|digests| digests.iter().any(|digest| matching.has(*digest)));
+            .filter(|digests| digests.iter().any(|digest| matching.units.has_short(*digest)));
         // What was deleted counts only in the file, so that needs less than in other renames.
         let is_alike = 3 * shared >= matching.distinct_units() && 2 * continued.count() > old.sections.len();
         if is_missing && is_alike && old.sections.iter().all(|id| !import.claimed.contains(id)) {
             report.renamed_from = Some(key);
             return match old.folder {
-                Folder::Placed { source, page } => matching.stored.extend(import.stored_sections(source, page)),
+                Folder::Placed { source, page } => matching.add(import.stored_sections(source, page)),
                 Folder::Earlier(_) => add_earlier(import, page, old.memories(import), matching),
             };
         }

@@ -4,7 +4,7 @@ use waggle_domain::base::id::{LinkId, derived_uuid};
 use waggle_domain::base::kind::Relationship;
 use waggle_domain::graph::attributes::{facts, tags};
 use waggle_domain::graph::memory::{ChangeReason, Memory, State};
-use waggle_domain::graph::section::{Presence, SectionKey, SectionLocation, SectionRow};
+use waggle_domain::graph::section::SectionLocation;
 use waggle_domain::state::sections::{Ending, Revision};
 
 use super::{Section, Writer, update_of};
@@ -47,6 +47,11 @@ impl Writer<'_, '_> {
                 // It keeps the units that it was imported with, so that the next import sees the conflict too.
                 let mut kept = section;
                 kept.place.units = Vec::from_iter(stored.place.units.iter().copied().take(SectionLocation::UNITS_MAX));
+                kept.digests = stored
+                    .row
+                    .as_ref()
+                    .map(|(_, row)| row.digests.clone())
+                    .unwrap_or_default();
                 kept.place.revised_at = stored.place.revised_at;
                 self.revise(stored, memory, kept, false);
             }
@@ -157,30 +162,6 @@ impl Writer<'_, '_> {
             self.report.removed += 1;
         }
         self.note_rewritten(stored);
-    }
-
-    /// Notes that the file has changed where a removed section was. The row stays, and moves with its page, because a later erasure must
-    /// still keep the text out.
-    fn note_rewritten(&mut self, stored: &StoredSection) {
-        let Some((old, row)) = &stored.row else { return };
-        let source = self.import.source;
-        let place = SectionLocation {
-            source: source.digest(),
-            page: source.page_of(&self.page.file),
-            ..row.place.clone()
-        };
-        let key = SectionKey::new(&self.import.project, place.source, place.page, stored.id);
-        let wanted = SectionRow {
-            place,
-            is_named: source.is_named(),
-            presence: Presence::RemovedAndRewritten,
-        };
-        if *old != key && old.source == key.source {
-            self.next.rows.push((*old, None));
-        }
-        if *old != key || *row != wanted {
-            self.next.rows.push((key, Some(wanted)));
-        }
     }
 
     pub(super) fn end_whole_note(&mut self, note: &Memory) {

@@ -27,7 +27,7 @@ pub(super) fn mentions(cx: &Context<'_>, earlier: &Statement, names: &BTreeSet<S
             .source
             .index
             .read()
-            .later_mentions(name, earlier.at, within, MENTIONS_MAX + 1);
+            .later_mentions(name, earlier.latest, within, MENTIONS_MAX + 1);
         if found.len() <= MENTIONS_MAX {
             mentions.extend(found.into_iter().filter(|item| !is_retracted(cx, *item)));
         }

@@ -32,7 +32,7 @@ enum Revision {
 
 /// `names` are those of the earlier statement, if the later one was found by them and not by the query.
 fn judge(cx: &Context<'_>, new: &Statement, old: &Statement, names: Option<&BTreeSet<String>>) -> Option<Revision> {
-    if new.at <= old.at || new.origin == old.origin || new.retracted || new.is_apart_from(old) {
+    if new.at <= old.latest || new.origin == old.origin || new.retracted || new.is_apart_from(old) {
         return None;
     }
     let cosine = new.cosine(old);

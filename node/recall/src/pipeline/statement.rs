@@ -33,6 +33,8 @@ pub(super) struct Statement {
     /// The turn that it comes from, or itself.
     pub(super) origin: Item,
     pub(super) at: Millis,
+    /// Only a statement after this can revise it. For an undated section, that is when it was imported.
+    pub(super) latest: Millis,
     pub(super) score: f32,
     /// Of the memory and of its turn.
     pub(super) vectors: Vec<Vector>,
@@ -88,7 +90,11 @@ impl Statement {
             }
             None => (source?.observed_at, said.clone(), !said.contains('?')),
         };
+        let undated = memory
+            .as_ref()
+            .filter(|memory| at == Millis(0) && memory.attributes().is_document());
         Some(Self {
+            latest: undated.map_or(at, |section| section.recorded_at),
             is_section: memory.as_ref().is_some_and(|memory| memory.attributes().is_document()),
             speaker,
             metadata: memory.as_ref().map(CallerMetadata::of).unwrap_or_default(),

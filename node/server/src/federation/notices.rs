@@ -15,7 +15,7 @@ use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_federation::spans;
 use waggle_language::deleted::{hidden_passages, passages_for_earlier_site};
-use waggle_proto::log::{decode_moves, decode_shipped, encode_move};
+use waggle_proto::log::{decode_erased_parts, decode_moves, decode_shipped, encode_erased_parts, encode_move};
 use waggle_proto::wire::federation;
 
 use crate::engine::Engine;
@@ -23,18 +23,20 @@ use crate::rpc::forget::repetitions_of;
 
 /// Turns in one command.
 const HIDDEN_AT_ONCE: usize = 256;
-/// For decoding the moves of one batch.
-const MOVE_STEPS_MAX: usize = 200_000;
+/// For decoding the moves or the erased parts of one batch.
+const NOTICE_STEPS_MAX: usize = 200_000;
 /// A search that a peer dates further ahead is noted once its time has come.
 const AHEAD_MAX: i64 = 300 * Millis::SECOND;
 
-pub(super) fn attach(rows: TenantRows<'_>, peer_format: FormatVersion, batch: &mut federation::Batch) {
+pub(super) fn attach(rows: TenantRows<'_>, peer: &str, peer_format: FormatVersion, batch: &mut federation::Batch) {
     batch.searched_at = rows.retention().unmarked_until().0;
     // Nothing was ever removed.
     if rows.removal_state().last_batch == 0 {
         return;
     }
     let takes_spans = peer_format >= FormatVersion::EIGHTH;
+    // A digest lets its holder test a guess, so a partner gets none.
+    let takes_parts = peer_format >= FormatVersion::NINTH && rows.sharing(peer).is_office();
     // The peer's own turn may have lost words here.
     for echo in batch.echoes.iter().filter(|_| takes_spans) {
         if let Some(RecordKey::Turn(id)) = RecordKey::from_bytes(&echo.key) {
@@ -46,6 +48,14 @@ pub(super) fn attach(rows: TenantRows<'_>, peer_format: FormatVersion, batch: &m
         .iter()
         .filter_map(|bytes| decode_shipped(bytes, &mut { usize::MAX }).ok())
     {
+        if let RecordKey::Memory(id) = shipped.record.key
+            && takes_parts
+            && shipped.record.is_deleted()
+            && let Some(mut parts) = rows.erased_parts(id)
+            && std::mem::take(&mut parts.holders).iter().any(|holder| holder == peer)
+        {
+            batch.erased_parts.extend(encode_erased_parts(&parts));
+        }
         match (shipped.record.key, shipped.record.is_deleted()) {
             (RecordKey::Memory(id), true) if rows.has_flag(RemovalFlag::Deleted(id)) => {
                 batch.deleted.extend(id.bytes());
@@ -80,6 +90,7 @@ pub(super) struct Notices {
     passages: Vec<u8>,
     spans: Vec<u8>,
     moves: Vec<u8>,
+    erased_parts: Vec<u8>,
 }
 
 impl Notices {
@@ -90,6 +101,7 @@ impl Notices {
             passages: std::mem::take(&mut batch.passages),
             spans: std::mem::take(&mut batch.spans),
             moves: std::mem::take(&mut batch.moves),
+            erased_parts: std::mem::take(&mut batch.erased_parts),
         }
     }
 
@@ -124,6 +136,11 @@ impl Notices {
             }
         };
         let moves = self.moves_among(&tombstones);
+        let mut parts = decode_erased_parts(&self.erased_parts, &mut { NOTICE_STEPS_MAX }).unwrap_or_default();
+        let erased = batch.records.iter().filter(|shipped| shipped.erased);
+        let erased = BTreeSet::from_iter(erased.map(|shipped| shipped.record.key));
+        parts.retain(|found| erased.contains(&RecordKey::Memory(found.section)));
+        parts.retain(|found| tombstones.contains(&found.section) && rows.sharing(peer).is_office());
         let deleted = self.deleted.as_chunks().0.iter().map(|id| MemoryId::from_bytes(*id));
         let deleted = deleted
             .filter(|id| tombstones.remove(id))
@@ -175,15 +192,20 @@ impl Notices {
         let search = is_news.then_some(Action::NoteSearch(self.searched_at));
         actions.extend(hidden.chunks(HIDDEN_AT_ONCE).map(|some| Action::Hide(some.to_vec())));
         actions.extend(search);
-        if !moves.is_empty() && engine.require_format(FormatVersion::NINTH).is_ok() {
-            actions.push(Action::NoteMoves(moves.into_values().collect()));
+        if engine.require_format(FormatVersion::NINTH).is_ok() {
+            actions.extend((!moves.is_empty()).then(|| Action::NoteMoves(moves.into_values().collect())));
+            actions.extend(
+                parts
+                    .chunks(HIDDEN_AT_ONCE)
+                    .map(|some| Action::MarkParts(some.to_vec())),
+            );
         }
         actions
     }
 
     /// By their originals. Without its notice, a move is a deletion.
     fn moves_among(&self, tombstones: &BTreeSet<MemoryId>) -> BTreeMap<MemoryId, Move> {
-        let mut moves = decode_moves(&self.moves, &mut { MOVE_STEPS_MAX }).unwrap_or_default();
+        let mut moves = decode_moves(&self.moves, &mut { NOTICE_STEPS_MAX }).unwrap_or_default();
         moves.retain(|moved| {
             let is_valid =
                 moved.seen.len() <= Record::HEADS_MAX && moved.seen.iter().all(|id| check_site_name(&id.site).is_ok());

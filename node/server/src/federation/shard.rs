@@ -192,7 +192,7 @@ impl Feed<'_> {
                         if let Some(batch) = &mut response.batch {
                             batch.has_attributes = rows.format() >= FormatVersion::SIXTH;
                             batch.has_facts = rows.format() >= FormatVersion::SEVENTH;
-                            notices::attach(rows, FormatVersion(asked.format), batch);
+                            notices::attach(rows, peer, FormatVersion(asked.format), batch);
                         }
                         response
                     }),

@@ -4,7 +4,12 @@ pub(super) mod import;
 pub(super) mod list;
 pub(super) mod remove;
 
+use std::sync::Arc;
+
+use moka::sync::Cache;
+use waggle_documents::Guards;
 use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::TenantId;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::governance::permissions::Right;
 use waggle_domain::state::command::Command;
@@ -15,6 +20,19 @@ use waggle_proto::wire;
 use crate::call::{Call, ReadAccess};
 use crate::error::CallError;
 use crate::guards::access::WriteAccess;
+
+/// Of all projects together.
+const GUARDS_BYTES_MAX: u64 = 64 << 20;
+
+/// The guards that imports have read, by tenant and project. Each use checks that they are current.
+pub(crate) struct RecentGuards(Cache<(TenantId, String), Arc<Guards>>);
+
+impl Default for RecentGuards {
+    fn default() -> Self {
+        let weight = |_: &(TenantId, String), guards: &Arc<Guards>| u32::try_from(guards.bytes()).unwrap_or(u32::MAX);
+        Self(Cache::builder().weigher(weight).max_capacity(GUARDS_BYTES_MAX).build())
+    }
+}
 
 fn source_of(call: &Call, given: Option<wire::DocumentSource>) -> Result<Source, CallError> {
     call.engine.require_format(FormatVersion::EIGHTH)?;
@@ -75,11 +93,11 @@ async fn propose(call: &Call, mut change: ChangeSections, batch: &mut Option<u64
         super::erasure::trash::mask(&call.with_access(ReadAccess::WholeTenant).without_request(), returned).await?;
     }
     let removed = change.removed.first().copied();
-    let only_frees = change.size() == change.removed.len();
+    let adds_nothing = change.adds_nothing();
     let command = Command::ChangeSections(Box::new(change));
     // Planning again makes a repetition harmless.
     let call = call.without_request();
-    if only_frees {
+    if adds_nothing {
         call.propose_always(command).await?;
     } else {
         call.propose(command).await?;

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::fs;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 
 use crate::history::{DoesNotApply, History, applies_if};
-use crate::model::{Fate, Form, Home, Mark, Model, Statement};
+use crate::model::{ADMIN, Fate, Form, Home, Mark, Model, Statement};
 use crate::step::Step;
 
 #[derive(Clone)]
@@ -90,6 +90,25 @@ fn return_to_source(model: &mut Model, item: &str) {
 }
 
 fn import(history: &mut History, step: &Step, project: Home, folder: Folder) -> Result<()> {
+    import_with(history, step, project, folder, "")
+}
+
+/// An import may hold a page's text only if something may have been erased. Nobody then knows whether that text is there.
+fn note_held(history: &mut History, folder: &Folder, printed: &str) -> Result<()> {
+    let may_be_erased = history.tenant != "dev" || history.model.statements.iter().any(|one| one.has(Fate::Erased));
+    for section in &folder.0 {
+        if printed.contains(&format!("{}: some text is held", section.page)) {
+            ensure!(may_be_erased, "text is held although nothing was erased: {printed}");
+            let why = "its page has text that is held";
+            history
+                .model
+                .mark(|one| one.name == section.statement.name, Fate::Expired, Some(why));
+        }
+    }
+    Ok(())
+}
+
+fn import_with(history: &mut History, step: &Step, project: Home, folder: Folder, options: &str) -> Result<()> {
     applies_if(history.model.adds_text(step.who, project))?;
     let path = history.servers.path("wiki");
     if path.exists() {
@@ -100,9 +119,9 @@ fn import(history: &mut History, step: &Step, project: Home, folder: Folder) -> 
         fs::write(path.join(name), text)?;
     }
     let name = history.name_of(step.who, project);
-    history.command(
+    let printed = history.command(
         step.who,
-        &format!("import --documents --project {name} --source wiki --yes wiki"),
+        &format!("import --documents --project {name} --source wiki --yes {options} wiki"),
     )?;
     let model = &mut history.model;
     for Section {
@@ -118,6 +137,7 @@ fn import(history: &mut History, step: &Step, project: Home, folder: Folder) -> 
             false => return_to_source(model, &statement.item),
         }
     }
+    note_held(history, &folder, &printed)?;
     history.folders.insert(project, folder);
     Ok(())
 }
@@ -151,6 +171,39 @@ pub(super) fn add_page(history: &mut History, step: &Step) -> Result<()> {
 pub(super) fn import_again(history: &mut History, step: &Step) -> Result<()> {
     let (statement, folder, _) = section_of(history, step)?;
     import(history, step, statement.home, folder)
+}
+
+/// An administrator has seen the held text and wants it, whatever was erased. Anybody else is refused, or releases nothing.
+pub(super) fn release(history: &mut History, step: &Step) -> Result<()> {
+    let (statement, folder, position) = section_of(history, step)?;
+    let Section { page, is_dropped, .. } = folder.0[position].clone();
+    // A refused release still imports the other pages, which the model follows only if they are unchanged.
+    let is_settled = |section: &Section| {
+        history
+            .model
+            .named(&section.statement.name)
+            .is_some_and(|one| !one.has(Fate::Cleared))
+    };
+    applies_if(!is_dropped && (step.who == ADMIN || folder.0.iter().all(is_settled)))?;
+    import_with(
+        history,
+        step,
+        statement.home,
+        folder.clone(),
+        &format!("--release {page}"),
+    )?;
+    for section in folder
+        .0
+        .iter()
+        .filter(|section| section.page == page && step.who == ADMIN)
+    {
+        let is_its = |one: &Statement| one.word == section.statement.word;
+        let why = "an administrator has released its page";
+        history.model.change(is_its, |one| {
+            one.doubt_marks(&[Fate::Erased, Fate::Deleted, Fate::Hidden], why)
+        });
+    }
+    Ok(())
 }
 
 pub(super) fn change_page(history: &mut History, step: &Step) -> Result<()> {

@@ -11,16 +11,10 @@ use waggle_formats::vault::{ArchiveError, ArchiveLimits, BASE_PATH, FILE_BYTES_M
 
 use super::convert::Converter;
 use super::git;
-use crate::commands::source::Page;
 use crate::commands::transfer::progress::Progress;
 use crate::commands::transfer::{cursor_rules, vault};
-use crate::failure::{self, Failure};
-use crate::project::{relative, work_tree};
+use crate::project::work_tree;
 
-/// The pages that are looked for beside a single file, to learn where its folder starts.
-const LOOKED_FOR_MAX: usize = 200;
-/// The pages that the refusal of an ambiguous file names.
-const NAMED_MAX: usize = 5;
 const NO_DOCUMENT: &str =
     "is no document; those are Markdown, text, reStructuredText, AsciiDoc, HTML, PDF, .docx and .odt files";
 
@@ -32,6 +26,11 @@ pub(super) struct File {
 }
 
 impl File {
+    /// The name and version of what converts it.
+    pub(super) fn reader(&self) -> Option<&'static str> {
+        Converter::of(&self.path).map(Converter::reader)
+    }
+
     /// The text that is sent.
     pub(super) fn text(&self) -> Result<String> {
         let text = match Converter::of(&self.path) {
@@ -226,75 +225,6 @@ impl Chosen {
         } else {
             ensure!(!is_converted, "is read only once the cluster's upgrade is finalized");
             self.notes.push((document_path(path).unwrap_or(file.path), file.place));
-        }
-        Ok(())
-    }
-}
-
-/// The path in the source of a file that is imported alone.
-pub(super) fn page_of_file(file: &Path, pages: &[Page]) -> Result<String> {
-    // Where most other pages lie around it, it is in a copy of the whole folder.
-    for root in file.ancestors().skip(1) {
-        let own = relative(root, file);
-        let others = Vec::from_iter(pages.iter().filter(|page| page.path != own).take(LOOKED_FOR_MAX));
-        let found = others.iter().filter(|page| root.join(&page.path).is_file()).count();
-        if 2 * found > others.len() {
-            return Ok(own);
-        }
-    }
-    let own = relative(Path::new(file.ancestors().last().unwrap_or(file)), file);
-    let shared = |page: &Page| {
-        page.path
-            .rsplit('/')
-            .zip(own.rsplit('/'))
-            .take_while(|(a, b)| a == b)
-            .count()
-    };
-    let most = pages.iter().map(shared).max().unwrap_or(0);
-    let best = Vec::from_iter(pages.iter().filter(|page| most > 0 && shared(page) == most));
-    match best.as_slice() {
-        [] => Ok(own.rsplit('/').next().unwrap_or_default().to_owned()),
-        [page] => Ok(page.path.clone()),
-        several => {
-            let paths = Vec::from_iter(several.iter().take(NAMED_MAX).map(|page| page.path.as_str()));
-            let what = format!(
-                "{} pages have this file's name, such as {}; nothing was changed",
-                several.len(),
-                paths.join(" and ")
-            );
-            let next = "put the file into a folder with the name of its page's folder, or import the whole folder";
-            Err(Failure::new(failure::USAGE, what).next(next).into())
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_single_file_finds_its_page_or_is_refused() -> Result<()> {
-        let home = tempfile::tempdir()?;
-        let paths = ["README.md", "hr/README.md", "hr/leave.md", "lunch.md"];
-        for path in paths {
-            let place = home.path().join("wiki").join(path);
-            fs::create_dir_all(place.parent().unwrap())?;
-            fs::write(place, "text")?;
-        }
-        let pages = paths.map(|path| Page {
-            path: path.to_owned(),
-            ..Page::default()
-        });
-        let page = |file: &str| page_of_file(&home.path().join(file), &pages).ok();
-        for (file, expected) in [
-            ("wiki/README.md", Some("README.md")),
-            ("wiki/it/README.md", Some("it/README.md")),
-            ("downloads/leave.md", Some("hr/leave.md")),
-            ("downloads/hr/README.md", Some("hr/README.md")),
-            ("downloads/new.md", Some("new.md")),
-            ("downloads/README.md", None),
-        ] {
-            assert_eq!(page(file).as_deref(), expected, "{file}");
         }
         Ok(())
     }

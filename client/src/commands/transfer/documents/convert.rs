@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::Path;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
@@ -42,6 +43,20 @@ impl Converter {
             "html" | "htm" => Self::Pandoc("html-native_divs-native_spans"),
             "pdf" => Self::PdfToText,
             _ => return None,
+        })
+    }
+
+    /// Its name and version, and that of the repairs below. A change of their output must raise the last number.
+    pub(super) fn reader(self) -> &'static str {
+        static READERS: [OnceLock<String>; 2] = [OnceLock::new(), OnceLock::new()];
+        let (reader, words) = match self {
+            Self::Pandoc(_) => (&READERS[0], ["pandoc", "--version"]),
+            Self::PdfToText => (&READERS[1], ["pdftotext", "-v"]),
+        };
+        reader.get_or_init(|| {
+            let [name, option] = words;
+            let version = program::first_words(name, option, TIME_MAX).unwrap_or_else(|| name.to_owned());
+            format!("{version}, repairs 1")
         })
     }
 

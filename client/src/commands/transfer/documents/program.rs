@@ -12,6 +12,7 @@ use crate::client::block_on;
 
 /// Of what it says about a failure.
 const ERROR_BYTES_MAX: u64 = 2_048;
+const VERSION_BYTES_MAX: usize = 64;
 
 pub(super) enum Ending {
     Done(Vec<u8>),
@@ -53,6 +54,22 @@ pub(super) fn run(mut command: Command, time_max: Duration, bytes_max: usize) ->
         let ending = tokio::time::timeout(time_max, work).await;
         Ok(ending.map_err(|_| anyhow!("took more than {} s", time_max.as_secs()))??)
     })
+}
+
+/// The start of the first line that a program prints for an option, on either output.
+pub(super) fn first_words(name: &str, option: &str, time_max: Duration) -> Option<String> {
+    let mut command = Command::new(name);
+    command.arg(option).stdin(Stdio::null()).kill_on_drop(true);
+    let output = block_on(async { Ok(tokio::time::timeout(time_max, command.output()).await??) }).ok()?;
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).ok()?;
+    Some(
+        text.lines()
+            .next()?
+            .chars()
+            .filter(char::is_ascii)
+            .take(VERSION_BYTES_MAX)
+            .collect(),
+    )
 }
 
 async fn beginning(pipe: impl AsyncRead + Unpin, bytes_max: u64) -> io::Result<Vec<u8>> {

@@ -1,6 +1,6 @@
 //! Adds the responses of an import of documents up to its report, which has the fields of a vault's.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
 use serde::Deserialize;
@@ -46,12 +46,27 @@ struct Page {
     conflicts: Vec<Value>,
     departed: Vec<Value>,
     arrived: Vec<Value>,
+    held: Option<Held>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Held {
+    pub(super) text: String,
+    reason: String,
+    needs_administrator: bool,
+    released: bool,
+    keeps_page: bool,
 }
 
 #[derive(Default)]
 pub(super) struct Tally {
     /// The new paths by the old keys.
-    pub(super) renamed: BTreeMap<String, String>,
+    renamed: BTreeMap<String, String>,
+    /// The keys of the missing pages that a held one may continue.
+    awaited: BTreeSet<String>,
+    /// By path.
+    pub(super) held: BTreeMap<String, Held>,
     /// Of the trash.
     pub(super) batch: Option<u64>,
     pub(super) pending_vectors: u64,
@@ -92,6 +107,11 @@ impl Tally {
         !self.dry_run && self.pages > 0 && self.count("nodes_created") + self.count("nodes_updated") > 0
     }
 
+    /// Whether another file continues a missing page, which must then not go to the trash.
+    pub(super) fn continues(&self, key: &str) -> bool {
+        self.renamed.contains_key(key) || self.awaited.contains(key)
+    }
+
     pub(super) fn add_unread(&mut self, path: &str, error: &anyhow::Error) {
         if error.is::<NoText>() {
             self.skipped.mention(path, &error.to_string());
@@ -103,7 +123,7 @@ impl Tally {
     pub(super) fn add_pages(&mut self, response: &Value) -> Result<()> {
         let imported: Imported = decode(response)?;
         self.batch = imported.batch;
-        for page in imported.pages {
+        for mut page in imported.pages {
             if page.is_draft {
                 self.skipped.leave_out("draft");
                 continue;
@@ -113,6 +133,10 @@ impl Tally {
                 continue;
             }
             self.pages += 1;
+            if let Some(held) = page.held {
+                self.awaited.extend(page.renamed_from.take_if(|_| held.keeps_page));
+                self.held.insert(page.path.clone(), held);
+            }
             self.departed.extend(page.departed);
             self.arrived.extend(page.arrived);
             self.add("nodes_created", page.created + page.returned);
@@ -180,6 +204,22 @@ impl Tally {
             report["removed_pages"] = json!(self.removed);
             report["returned_pages"] = json!(self.returned);
             report["renamed_pages"] = json!(Vec::from_iter(renamed));
+        }
+        // The text itself stays out, because a report may end up in a log.
+        let mut held_pages = Vec::new();
+        let mut released_pages = Vec::new();
+        for (path, held) in &self.held {
+            let pages = if held.released {
+                &mut released_pages
+            } else {
+                &mut held_pages
+            };
+            pages.push(json!({"path": path, "reason": held.reason, "needs_administrator": held.needs_administrator}));
+        }
+        for (name, pages) in [("held_pages", held_pages), ("released_pages", released_pages)] {
+            if !pages.is_empty() {
+                report[name] = json!(pages);
+            }
         }
         if let Some(batch) = self.batch {
             report["trash_batch"] = json!(batch);

@@ -3,15 +3,15 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use waggle_documents::{Import, MovedSection, PagePlan};
+use waggle_documents::{Import, MovedSection, PagePlan, Release, copies, note_of_folder, plan_page};
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::scope::namespace_of;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::policy::Policies;
 use waggle_domain::state::sections::ChangeSections;
 use waggle_formats::redaction::{self, covers};
-use waggle_formats::vault::documents::{Page, Source, is_draft};
-use waggle_proto::wire::import_pages_reply::{Notice, Result as PageResult};
+use waggle_formats::vault::documents::{HAS_ERASED_TEXT, Page, Source, is_draft};
+use waggle_proto::wire::import_pages_reply::{Held, Notice, Result as PageResult};
 use waggle_proto::wire::import_pages_request::File;
 use waggle_proto::wire::{ImportPagesReply, ImportPagesRequest, SectionDeparture};
 
@@ -31,7 +31,7 @@ pub(in crate::rpc) async fn handle(
 ) -> Result<ImportPagesReply, CallError> {
     let call = Call::new(engine, request.context.take())?;
     let source = super::source_of(&call, request.source.take())?;
-    if !source.is_named() && source.folder.is_empty() {
+    if !source.is_named() && source.folder.is_empty() && !request.only_screens {
         return Err(CallError::invalid("source", "give a source's name, or a folder"));
     }
     let _lock = super::begin_write(&call, &source).await?;
@@ -61,6 +61,7 @@ pub(in crate::rpc) async fn handle(
         if !may_read {
             result.notices.clear();
             result.has_copy = false;
+            result.held.iter_mut().for_each(|held| held.text.clear());
         }
         reply.results.push(result);
         if Instant::now() >= deadline {
@@ -89,15 +90,46 @@ async fn plan(
                     "matches a redaction rule; choose another name",
                 ));
             }
-            let mut import = Import::new(rows, &source, &author, now);
-            if source.is_named() {
-                import.missing = request.missing.iter().copied().collect();
-                import.moved = request.moved.iter().map(departure_of).collect::<Result<_, _>>()?;
-            } else {
-                import.modified_at = request.modified_at.map(Millis);
+            let sources = copies(rows, &source);
+            let cache_key = (rows.tenant().clone(), source.project_key());
+            let guards = engine.section_guards.0.get(&cache_key);
+            let mut imports = Vec::new();
+            for source in &sources {
+                let mut import = Import::new(rows, source, &author, now);
+                if source.is_named() {
+                    import.missing = request.missing.iter().copied().collect();
+                    import.moved = request.moved.iter().map(departure_of).collect::<Result<_, _>>()?;
+                    import.skips_takeover = request.skips_takeover;
+                } else {
+                    import.modified_at = request.modified_at.map(Millis);
+                }
+                if let Some(guards) = &guards {
+                    import.reuse_guards(guards);
+                }
+                imports.push(import);
             }
+            let notes = Vec::from_iter(
+                imports
+                    .iter()
+                    .filter(|_| request.is_whole_folder)
+                    .filter_map(note_of_folder),
+            );
             let mut planned = Vec::new();
             for file in &request.files {
+                if request.only_screens {
+                    let has_erased_text = |import: &Import<'_>| {
+                        import.has_sections()
+                            && read(engine, &policies, &namespace, file, now)
+                                .is_ok_and(|page| import.has_erased_text(&page))
+                    };
+                    let refusal = if imports.first().is_some_and(has_erased_text) {
+                        HAS_ERASED_TEXT
+                    } else {
+                        ""
+                    };
+                    planned.push(result_of(Err(refusal.to_owned())));
+                    continue;
+                }
                 if is_draft(&file.path, &file.text) {
                     let result = PageResult {
                         is_draft: true,
@@ -107,10 +139,23 @@ async fn plan(
                     continue;
                 }
                 let page = read(engine, &policies, &namespace, file, now);
-                planned.push(result_of(page.and_then(|page| import.plan(&page))));
+                for import in &mut imports {
+                    import.release = match (file.release, request.is_administrator) {
+                        (false, _) => Release::Nobody,
+                        (true, false) => Release::Writer,
+                        (true, true) => Release::Administrator,
+                    };
+                }
+                planned.push(result_of(page.and_then(|page| plan_page(&mut imports, &page))));
                 if Instant::now() >= deadline {
                     break;
                 }
+            }
+            if let Some(guards) = imports.iter().find_map(Import::used_guards) {
+                engine.section_guards.0.insert(cache_key, Arc::clone(guards));
+            }
+            if let Some((_, commands)) = planned.first_mut() {
+                commands.extend(notes);
             }
             Ok(planned)
         })
@@ -120,6 +165,7 @@ async fn plan(
 /// A rule that refuses one page stops no other.
 fn read(engine: &Engine, policies: &Policies, namespace: &str, file: &File, now: Millis) -> Result<Page, String> {
     let mut page = Page::read(&file.path, &file.text, file.committed_at.map(Millis), now)?;
+    page.reader.clone_from(&file.reader);
     if covers(policies, namespace) {
         let redacted = with_pass(engine, policies, |pass| {
             page.redact(|text| pass.text(namespace, "its text", text).map(drop))
@@ -167,6 +213,13 @@ fn result_of(planned: Result<PagePlan, String>) -> (PageResult, Vec<ChangeSectio
         notices: notices.collect(),
         departed: report.departed.into_iter().map(message_of).collect(),
         arrived: report.arrived.into_iter().map(message_of).collect(),
+        held: report.held.map(|held| Held {
+            reason: held.reason.word().to_owned(),
+            needs_administrator: held.needs_administrator,
+            is_released: held.is_released,
+            keeps_page: held.keeps_page(),
+            text: held.text,
+        }),
         ..PageResult::default()
     };
     (result, commands)

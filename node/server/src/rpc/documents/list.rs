@@ -1,5 +1,6 @@
 //! The sources of the projects that a caller reads, or the pages of one.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use waggle_documents::{Inventory, corrected_pages, sources};
@@ -26,7 +27,7 @@ pub(in crate::rpc) async fn handle(
     call.read(move |engine, rows| {
         let mut keys = match name_key(&source.project) {
             key if key.is_empty() && !request.lists_pages => rows.project_keys("", usize::MAX),
-            key => vec![key],
+            key => [vec![key.clone()], rows.other_names(&key)].concat(),
         };
         // The caller's view has every row of a section, but only the projects that they read.
         // Of the project for everybody, an end user reads only a part.
@@ -46,8 +47,11 @@ fn count(number: usize) -> u32 {
 
 fn sources_of(rows: TenantRows<'_>, keys: &[String]) -> ListSourcesReply {
     let mut reply = ListSourcesReply::default();
-    for key in keys {
-        let project = rows.project(key).unwrap_or_default().name;
+    let settings = rows.project_settings();
+    let mut seen = BTreeSet::new();
+    for key in keys.iter().filter(|key| seen.insert(settings.list().key_of(key))) {
+        let stored = rows.project(key).unwrap_or_default().name;
+        let project = settings.list().resolve(&stored).to_owned();
         reply
             .sources
             .extend(sources(rows, key).into_iter().map(|source| Listed {
@@ -65,6 +69,7 @@ fn pages_of(rows: TenantRows<'_>, source: &Source, now: Millis) -> ListSourcesRe
     let mut reply = ListSourcesReply {
         pending_vectors: count(inventory.pending_vectors(rows)),
         unnamed_pages: count(inventory.unnamed_pages),
+        has_nothing_to_take_over: inventory.has_nothing_to_take_over,
         ..ListSourcesReply::default()
     };
     if source.is_named() && !source.folder.is_empty() {
@@ -84,8 +89,8 @@ fn pages_of(rows: TenantRows<'_>, source: &Source, now: Millis) -> ListSourcesRe
 }
 
 fn sections_of(rows: TenantRows<'_>, source: &Source, page: u64, now: Millis) -> ListSourcesReply {
-    let stored = Inventory::of(rows, source).pages.remove(&page).unwrap_or_default();
-    let mut sections = Vec::from_iter(stored.sections.into_iter().filter_map(|id| rows.memory(id)));
+    let stored = Inventory::sections_of(rows, source, &[page]);
+    let mut sections = Vec::from_iter(stored.into_iter().filter_map(|id| rows.memory(id)));
     // Before format 8 they had no positions, and were stored in their order.
     sections.sort_by_cached_key(|memory| {
         (

@@ -17,12 +17,7 @@ pub(in crate::rpc) async fn handle(
     let source = super::source_of(&call, request.source)?;
     let _lock = super::begin_write(&call, &source).await?;
     super::require_reading(&call, &source).await?;
-    let commands = call.read(move |_, rows| {
-        let mut inventory = Inventory::of(rows, &source);
-        let pages = request.pages.iter().filter_map(|key| inventory.pages.remove(key));
-        let sections = Vec::from_iter(pages.flat_map(|page| page.sections));
-        Ok(removals(rows.tenant(), &source.project, &sections))
-    });
+    let commands = call.read(move |_, rows| Ok(removals(rows, &Inventory::sections_of(rows, &source, &request.pages))));
     let mut reply = RemovePagesReply {
         sections: 0,
         batch: request.batch,

@@ -312,6 +312,7 @@ fn count(reply: &mut EraseReply, targets: &[Target], kept: &BTreeMap<MemoryId, D
             | Target::Closure(_)
             | Target::Curation(_)
             | Target::Marks(_)
+            | Target::Parts(_)
             | Target::Record(_) => {}
         }
     }

@@ -195,7 +195,11 @@ fn counted_as(rows: TenantRows<'_>, difference: &Difference) -> Option<(&'static
         Difference::Remove(RemovedKind::Memory, _) => ("later_nodes_deleted", Some("later_kept_for_peers")),
         Difference::Remove(RemovedKind::Link, _) => ("later_edges_deleted", Some("later_kept_for_peers")),
         Difference::Remove(..) => ("later_transcripts_deleted", Some("later_kept_for_peers")),
-        Difference::Put(..) | Difference::Version(..) | Difference::Hide(_) | Difference::HideSpans(_) => return None,
+        Difference::Put(..)
+        | Difference::Version(..)
+        | Difference::Hide(_)
+        | Difference::HideSpans(_)
+        | Difference::Section(_) => return None,
     })
 }
 
@@ -209,7 +213,7 @@ pub(super) fn prepare(
     let masked = pass.masked();
     let namespace = |id: &MemoryId| namespace_of(projects.get(id).map_or("", String::as_str));
     match difference {
-        Difference::Remove(..) | Difference::Hide(_) | Difference::HideSpans(_) => {}
+        Difference::Remove(..) | Difference::Hide(_) | Difference::HideSpans(_) | Difference::Section(_) => {}
         Difference::Version(id, version) => {
             for text in [&mut version.label, &mut version.content, &mut version.note]
                 .into_iter()

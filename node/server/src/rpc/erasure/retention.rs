@@ -14,7 +14,7 @@ use waggle_proto::wire::RetentionReply;
 use waggle_proto::wire::retention_request::Action;
 
 use super::command;
-use crate::call::Call;
+use crate::call::{Call, ReadAccess};
 use crate::error::CallError;
 use crate::jobs::retention::read;
 
@@ -46,7 +46,10 @@ pub(super) async fn handle(call: &Call, wake: &Notify, action: Option<Action>) -
             }
         }
     };
+    let cutoff = row.new_run(engine.clock.wall(), 0).cutoff;
+    let whole = call.with_access(ReadAccess::WholeTenant);
     Ok(RetentionReply {
+        spared_sources: whole.read(move |_, rows| Ok(rows.spared_sources(cutoff))).await?,
         row: encode_row(&Row::Retention(Box::new(row))),
     })
 }

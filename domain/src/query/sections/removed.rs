@@ -1,0 +1,125 @@
+//! What a site knows about sections that are gone, and when their folders were imported. From format 9.
+
+use crate::base::id::MemoryId;
+use crate::base::removal_flag::RemovalFlag;
+use crate::base::time::Millis;
+use crate::governance::erasure::record::SelectorKind;
+use crate::graph::removal::RemovalKey;
+use crate::graph::section::{ErasedParts, Presence, SectionKey, SectionRecord, SectionRow};
+use crate::state::recovery::RemovalRow;
+use crate::state::tables::typed::TenantRows;
+
+/// An import notes its time only if the last one is older than this, so that repeating it writes nothing.
+const IMPORT_TIME_STEP: i64 = 3_600 * Millis::SECOND;
+
+impl TenantRows<'_> {
+    #[doc(hidden)]
+    pub fn erased_parts(&self, section: MemoryId) -> Option<ErasedParts> {
+        match self.removal_row(RemovalKey::ErasedParts(section.into()))? {
+            RemovalRow::ErasedParts(parts) => Some(parts),
+            _ => None,
+        }
+    }
+
+    /// Here or at a peer.
+    #[doc(hidden)]
+    pub fn last_text_erasure(&self) -> Millis {
+        self.retention()
+            .unmarked_until()
+            .max(self.last_erasure(SelectorKind::PeerText))
+    }
+
+    /// Whether a memory had left the trash when the erasure at `searched_at` looked for its text. Nobody knows whether it had that.
+    #[doc(hidden)]
+    pub fn is_unsearched(&self, id: MemoryId, searched_at: Millis) -> bool {
+        if searched_at == Millis(0) || self.was_erased(id) {
+            return false;
+        }
+        let Some(tombstone) = self.tombstone(id) else {
+            return false;
+        };
+        let gone_at = self
+            .removal(id)
+            .map_or(Some(tombstone.deleted_at), |removal| removal.gone_at);
+        gone_at.is_some_and(|at| at <= searched_at)
+    }
+
+    /// A *guard* is a row whose text was erased, or may have been. It keeps that text out of every page of its project.
+    #[doc(hidden)]
+    pub fn is_guard(&self, key: SectionKey, row: &SectionRow, searched_at: Millis) -> bool {
+        if matches!(row.presence, Presence::Live | Presence::Held) {
+            return row.presence == Presence::Held;
+        }
+        let last = self.follow(key.memory);
+        self.was_erased(last) || self.is_unsearched(last, searched_at)
+    }
+
+    fn time_at(&self, key: RemovalKey) -> Millis {
+        match self.removal_row(key) {
+            Some(RemovalRow::Time(at)) => at,
+            _ => Millis(0),
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn guards_changed_at(&self) -> Millis {
+        self.time_at(RemovalKey::GuardsChanged)
+    }
+
+    /// A time that is not before the last import of a source's whole folder, if there was one. The arguments are digests.
+    #[doc(hidden)]
+    pub fn folder_imported_by(&self, project: u64, source: u64) -> Option<Millis> {
+        let noted = self.time_at(RemovalKey::FolderImported(project, source));
+        (noted != Millis(0)).then(|| noted.plus(IMPORT_TIME_STEP))
+    }
+
+    /// The number of sources with sections that a retention run with this cutoff spares.
+    #[doc(hidden)]
+    pub fn spared_sources(&self, cutoff: Millis) -> u64 {
+        let [first, last] = [0, u64::MAX].map(|digest| RemovalKey::FolderImported(digest, digest));
+        let mut count = 0;
+        for (key, _) in self.removal_range(first, last, usize::MAX) {
+            if let RemovalKey::FolderImported(project, source) = key
+                && self.folder_imported_by(project, source) >= Some(cutoff)
+            {
+                let rows = self.first_sections(project, Some(source), None, usize::MAX);
+                count += u64::from(rows.iter().any(|(_, row)| row.presence == Presence::Live));
+            }
+        }
+        count
+    }
+
+    /// A row as another tenant needs it, which has neither this one's trash nor the times of its erasures.
+    pub(crate) fn section_record(&self, key: SectionKey, mut row: SectionRow, searched_at: Millis) -> SectionRecord {
+        let last = self.follow(key.memory);
+        let is_gone = row.presence != Presence::Live;
+        let is_deleted = is_gone && self.has_flag(RemovalFlag::Deleted(last));
+        if is_gone && !is_deleted && self.is_unsearched(last, searched_at) {
+            row.presence = Presence::Held;
+        }
+        // Format 8 cannot list its marks. Without them, all of an erased section stays out.
+        SectionRecord {
+            key,
+            row,
+            is_deleted,
+            is_erased: is_gone && self.was_erased(last),
+            parts: self.erased_parts(last).filter(|_| is_gone),
+        }
+    }
+
+    /// Whether a row of a backup tells this tenant anything. What it knows of a removal itself is newer.
+    pub(crate) fn lacks_section(&self, record: &SectionRecord) -> bool {
+        let id = record.key.memory;
+        let own = self.section(record.key);
+        if record.row.presence == Presence::Live {
+            let has_digests = |own: SectionRow| own.digests == record.row.digests && own.reader == record.row.reader;
+            return !record.row.digests.is_empty() && !own.is_some_and(has_digests);
+        }
+        let is_news = match own.map(|own| own.presence) {
+            None => true,
+            Some(Presence::Cleared) if record.row.presence != Presence::Cleared => true,
+            Some(_) => record.is_erased && !self.was_erased(id),
+        };
+        is_news && self.memory(id).is_none()
+    }
+}

@@ -1,0 +1,274 @@
+//! Text that an import holds because it cannot tell whether that was erased, and what keeps a correction through other digests and retention.
+
+use waggle_documents::{HoldReason, Release};
+use waggle_domain::base::format::FormatVersion;
+
+use super::shard::Shard;
+
+const PETS: &str = "# Pets\nDogs are welcome.\n";
+
+/// Imports one page twice, and returns what is held. The second import must write nothing.
+fn import(shard: &mut Shard, path: &str, page: &str) -> String {
+    let files = [(path, page), ("z.md", "Lunch is at noon.")];
+    let held = shard.import(&files).remove(0).held;
+    let commands = shard.count;
+    let again = shard.import(&files).remove(0).held;
+    assert_eq!(shard.count, commands, "{page}");
+    assert_eq!(again, held.clone().filter(|held| !held.is_released), "{page}");
+    held.map(|held| held.text).unwrap_or_default()
+}
+
+fn has(shard: &Shard, words: &str) -> bool {
+    shard.texts().iter().any(|text| text.contains(words))
+}
+
+fn table(rows: &[&str]) -> String {
+    let rows = Vec::from_iter(rows.iter().map(|row| format!("| {row} |\n"))).concat();
+    format!("# Contacts\n| Lead | Phone |\n|---|---|\n{rows}\n{PETS}")
+}
+
+#[test]
+fn text_in_the_place_of_an_erased_row_is_held_until_it_is_released() {
+    for source in ["wiki", ""] {
+        let mut shard = Shard::new(source);
+        import(&mut shard, "a.md", &table(&["Volkov | 111", "Rao | 222", "Berg | 333"]));
+        shard.erase_text("Volkov");
+        assert_eq!(
+            import(&mut shard, "a.md", &table(&["Volkov | 111", "Rao | 555", "Berg | 333"])),
+            ""
+        );
+        for rows in [
+            ["Rao | 555", "Berg | 333", "Volkov | 444"],
+            ["Rao | 555", "Berg | 333", "Volkov (lead) | 777"],
+        ] {
+            let held = import(&mut shard, "a.md", &table(&rows));
+            assert!(held.contains(rows[2]) && !held.contains("Rao"), "{held}");
+            assert!(!has(&shard, "Volkov") && has(&shard, "555") && has(&shard, "Berg"));
+        }
+        let page = table(&["Rao | 555", "Berg | 333", "Lund | 777"]);
+        assert!(import(&mut shard, "a.md", &page).contains("Lund"));
+        shard.release = Release::Administrator;
+        import(&mut shard, "a.md", &page);
+        shard.release = Release::Nobody;
+        assert_eq!(import(&mut shard, "a.md", &page.replace("777", "888")), "");
+        assert!(has(&shard, "Lund | 888"));
+    }
+}
+
+#[test]
+fn a_plain_removal_holds_nothing_then_or_later() {
+    for (first, second) in [
+        (
+            "# Night\nStay calm. Call Volkov. Then wait.\n",
+            "# Night\nStay calm. Then wait.\n",
+        ),
+        ("# Night\nCall Volkov.\n", ""),
+    ] {
+        let mut shard = Shard::new("wiki");
+        import(&mut shard, "a.md", &format!("{first}{PETS}"));
+        shard.erase_text("Volkov");
+        assert_eq!(
+            import(&mut shard, "a.md", &format!("{second}{}", PETS.replace("Dogs", "Cats"))),
+            ""
+        );
+        assert_eq!(
+            import(
+                &mut shard,
+                "a.md",
+                &format!("# Night\nStay calm. Call the desk. Then wait.\n{PETS}")
+            ),
+            ""
+        );
+        assert!(has(&shard, "Call the desk."));
+    }
+}
+
+#[test]
+fn a_reworded_section_is_held_under_any_heading_and_in_a_renamed_page() {
+    for (path, section) in [
+        ("a.md", "# Night\nPhone Volkov at home.\n"),
+        ("a.md", "# Late\nPhone Volkov at home.\n"),
+        ("b.md", "# Night\nPhone Volkov at home.\n"),
+    ] {
+        let mut shard = Shard::new("wiki");
+        let rest = format!("{PETS}# Days\nWe have 25 days.\n");
+        import(&mut shard, "a.md", &format!("# Night\nCall Volkov.\n{rest}"));
+        shard.erase_text("Volkov");
+        assert!(import(&mut shard, path, &format!("{section}{rest}")).contains("Phone Volkov"));
+        assert!(!has(&shard, "Volkov"));
+    }
+}
+
+#[test]
+fn another_reader_replaces_a_page_only_if_it_finds_the_corrections() {
+    let page = |fee: &str| format!("# Fees\n{fee}\n{PETS}");
+    let mut shard = Shard::new("wiki");
+    shard.reader = "old";
+    import(&mut shard, "a.docx", &page("A ticket costs $150."));
+    shard.edit(&shard.with("150"), "A ticket costs $250.");
+
+    shard.reader = "newer";
+    assert_eq!(
+        import(
+            &mut shard,
+            "a.docx",
+            &page(r"A <span class='mark'>ticket</span> costs \$150.")
+        ),
+        ""
+    );
+    shard.reader = "newest";
+    let changed = page("A ticket costs **$150**.").replace("Dogs", "Cats");
+    let held = shard
+        .import(&[("a.docx", &changed), ("z.md", "Lunch is at noon.")])
+        .remove(0)
+        .held
+        .unwrap();
+    assert_eq!(
+        (held.reason, held.needs_administrator),
+        (HoldReason::OtherReader, false)
+    );
+    assert!(has(&shard, "250") && has(&shard, "Dogs"));
+
+    shard.release = Release::Writer;
+    import(&mut shard, "a.docx", &changed);
+    assert!(!has(&shard, "250") && has(&shard, "Cats"));
+}
+
+#[test]
+fn a_new_converted_page_is_held_while_a_missing_one_has_erasures_from_another_reader() {
+    let mut shard = Shard::new("wiki");
+    shard.reader = "old";
+    import(
+        &mut shard,
+        "a.pdf",
+        &format!("Call Vol-kov.\n\n{}", "Dogs are welcome. ".repeat(80)),
+    );
+    shard.erase_text("Vol-kov");
+    shard.reader = "new";
+    assert!(import(&mut shard, "b.pdf", "Call Volkov.\n\nDogs are wel come.").contains("Volkov"));
+    assert!(!has(&shard, "Volkov") && has(&shard, "Dogs are welcome."));
+}
+
+#[test]
+fn a_number_or_a_sign_ends_a_correction_and_a_lists_marker_does_not() {
+    for (old, new, ends) in [
+        ("14. März ist die Frist.", "28. März ist die Frist.", true),
+        (
+            "Keep batch 13710 at -20 degrees.",
+            "Keep batch 13710 at +20 degrees.",
+            true,
+        ),
+        ("1. Stop it.\n2. Start it.", "2. Stop it.\n3. Start it.", false),
+    ] {
+        let mut shard = Shard::new("wiki");
+        import(&mut shard, "a.md", old);
+        shard.edit(&shard.with("a.md"), "Ask the office.");
+        import(&mut shard, "a.md", new);
+        assert_eq!(has(&shard, "Ask the office."), !ends, "{new}");
+    }
+}
+
+#[test]
+fn an_unchanged_page_of_format_8_keeps_its_corrections_and_holds_nothing() {
+    let page = format!(
+        "# Night\nStay calm. Call Volkov.\n# Dates\n14. Mai ist frei.\n\n28. Mai ist frei.\n# Days\nWe have 25 days.\n{PETS}"
+    );
+    let mut shard = Shard::of_format_7("wiki", &[]);
+    shard.activate(FormatVersion::EIGHTH);
+    import(&mut shard, "a.md", &page);
+    shard.erase_text("Volkov");
+    shard.edit(&shard.with("Mai"), "Im Mai ist nichts frei.");
+    shard.delete(&shard.with("25 days"));
+    let before = shard.texts();
+    shard.upgrade();
+    assert_eq!(import(&mut shard, "a.md", &page), "");
+    assert_eq!(shard.texts(), before);
+    assert!(import(&mut shard, "a.md", &page.replace("Call", "Phone")).contains("Phone Volkov"));
+}
+
+#[test]
+fn retention_spares_an_imported_folder_and_otherwise_revives_no_corrected_section() {
+    let page = format!("# Days\nWe have 25 days.\n# Hours\nWe start at nine.\n{PETS}");
+    let mut shard = Shard::new("wiki");
+    import(&mut shard, "a.md", &page);
+    shard.replace(&shard.with("25"), "We have 28 days.");
+    shard.retire(&shard.with("nine"));
+    let before = shard.texts();
+    shard.prune(true);
+    assert_eq!(shard.texts(), before);
+
+    shard.prune(false);
+    assert!(shard.texts().is_empty());
+    assert_eq!(import(&mut shard, "a.md", &page), "");
+    assert!(has(&shard, "Dogs") && !has(&shard, "25 days") && !has(&shard, "nine"));
+}
+
+#[test]
+fn a_section_that_was_gone_during_an_erasure_is_held() {
+    let mut shard = Shard::new("wiki");
+    import(&mut shard, "a.md", "Call Volkov in room 1.");
+    shard.prune(false);
+    shard.erase_text("Volkov");
+    for page in ["Call Volkov in room 1.", "Call Volkov in room 2."] {
+        assert!(import(&mut shard, "a.md", page).contains(page));
+        assert!(!has(&shard, "Volkov"));
+    }
+}
+
+#[test]
+fn held_text_stays_held_in_a_twin_page_and_after_an_import_without_it() {
+    let mut shard = Shard::new("wiki");
+    let mut both = |rows: &[&str], erases: bool| {
+        let page = table(rows);
+        shard.import(&[("a.md", &page), ("b.md", &page)]);
+        if erases {
+            shard.erase_text("Volkov");
+        }
+        assert!(!has(&shard, "Volkov"), "{rows:?}");
+    };
+    both(&["Volkov | 111", "Rao | 222"], true);
+    both(&["Volkov | 444", "Rao | 222"], false);
+    both(&["Volkov | 777", "Rao | 222"], false);
+    both(&["Rao | 222"], false);
+    both(&["Volkov | 777", "Rao | 222"], false);
+    both(&["Volkov | 444", "Rao | 222"], false);
+}
+
+#[test]
+fn a_replacement_is_held_under_a_new_or_renamed_heading() {
+    let histories: [&[&str]; 2] = [
+        &["# Night\nStay calm.\n## Contact\nCall Volkov on 222.\n"],
+        &[
+            "# Late\nKeep quiet. Call Volkov on 111.\n",
+            "# Late\nKeep quiet. Call Volkov on 222.\n",
+        ],
+    ];
+    for versions in histories {
+        let mut shard = Shard::new("wiki");
+        import(
+            &mut shard,
+            "a.md",
+            &format!("# Night\nStay calm. Call Volkov on 111.\n{PETS}"),
+        );
+        shard.erase_text("Volkov");
+        let mut held = String::new();
+        for version in versions {
+            held = import(&mut shard, "a.md", &format!("{version}{PETS}"));
+        }
+        assert!(held.contains("222") && !has(&shard, "Volkov"), "{versions:?}: {held}");
+    }
+}
+
+#[test]
+fn an_erasure_inside_a_tag_marks_no_words_around_it() {
+    let mut shard = Shard::new("wiki");
+    let page = "# Help\nWrite to us.\n\n<a href=\"mailto:volkov@shop.example\">Contact</a>\n\n# Contact\nThe desk opens at nine.\n";
+    import(&mut shard, "a.md", page);
+    shard.erase_text("volkov");
+    import(&mut shard, "a.md", &page.replace("Write to us", "Ask us"));
+    assert!(
+        has(&shard, "opens at nine") && !has(&shard, "volkov"),
+        "{:?}",
+        shard.texts()
+    );
+}

@@ -1,0 +1,101 @@
+//! Releasing held text, and where a single file goes. `node/documents/tests/held.rs` has what is held.
+
+use anyhow::Result;
+use serde_json::json;
+
+use super::{IMPORT, Office, attempt};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_an_administrator_releases_what_may_be_erased_and_is_shown_it_first() -> Result<()> {
+    let office = Office::start().await?;
+    office.write("wiki/help.md", "# Night\nCall Quist.\n# Day\nAsk the desk.\n")?;
+    office.import("wiki").await?;
+    office.erase("--stdin", "Quist").await?;
+    office.write("wiki/help.md", "# Night\nCall Lund.\n# Day\nAsk the desk.\n")?;
+    let report = office.import("wiki").await?;
+    let held = json!([{"path": "help.md", "reason": "may_be_erased", "needs_administrator": true}]);
+    assert_eq!(report["held_pages"], held);
+    assert!(report["warnings"].to_string().contains("--release") && !report.to_string().contains("Lund"));
+
+    for (caller, options, is_refused) in [
+        (&office.cara, "--yes wiki", true),
+        (&office.ben, "wiki", true),
+        (&office.ben, "--yes wiki", false),
+    ] {
+        let (code, report, shown) =
+            attempt(office.waggle(caller, &format!("{IMPORT} --release help.md {options}"))?).await?;
+        assert!(shown.contains("Call Lund."), "{shown}");
+        assert_eq!(code != 0, is_refused, "{report} {shown}");
+        assert_eq!(office.everything().await?.contains("Lund"), !is_refused);
+    }
+    assert!(office.import("wiki").await?["held_pages"].is_null());
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_single_file_replaces_a_page_of_another_folder_only_if_it_is_alike_or_named() -> Result<()> {
+    let office = Office::start().await?;
+    office.write("wiki/hr/README.md", "Ask Hana about contracts.")?;
+    office.write("wiki/Schlu\u{308}ssel.md", "Er liegt am Empfang.")?;
+    office.import("wiki").await?;
+    office.write("downloads/it/README.md", "Ask Ben about laptops.")?;
+    let (code, _, errors) = attempt(office.waggle(&office.cara, &format!("{IMPORT} downloads/it/README.md"))?).await?;
+    assert!(code == 2 && errors.contains("--page"), "{errors}");
+    office.import("--page it/README.md downloads/it/README.md").await?;
+    office.write("mail/Schl\u{fc}ssel.md", "Er liegt im Tresor.")?;
+    office.import("mail/Schl\u{fc}ssel.md").await?;
+    let expected = [
+        "Schlu\u{308}ssel.md\nEr liegt im Tresor.",
+        "hr/README.md\nAsk Hana about contracts.",
+        "it/README.md\nAsk Ben about laptops.",
+    ];
+    assert_eq!(office.texts().await?, expected);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_source_under_two_names_of_a_project_is_one() -> Result<()> {
+    let office = Office::start().await?;
+    office.write("wiki/days.md", "We have 25 days.")?;
+    office.write("wiki/pets.md", "Dogs are welcome.")?;
+    office.import("wiki").await?;
+    let edit = json!({"node_id": office.id_of("Dogs").await?, "content": "Small dogs are welcome."});
+    office.ben.tool("update_node", edit).await?;
+    attempt(office.waggle(&office.cara, "import --documents --project guide --source wiki wiki")?).await?;
+    let join = json!({"changes": [{"action": "rename", "name": "guide", "new_name": "handbook"}], "confirm": true});
+    office.ben.call("POST /api/admin/projects", join).await?;
+
+    office.write("wiki/days.md", "We have 28 days.")?;
+    office.import("wiki").await?;
+    assert_eq!(
+        office.texts().await?,
+        ["Small dogs are welcome.", "days.md\nWe have 28 days."]
+    );
+    attempt(office.waggle(&office.cara, "source remove wiki --project handbook")?).await?;
+    assert!(office.texts().await?.is_empty());
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn erased_text_does_not_return_as_a_whole_note_or_through_a_vault() -> Result<()> {
+    let office = Office::start().await?;
+    office.write("wiki/help.md", "Call Quist in room 1.")?;
+    office.write("wiki/pets.md", "Dogs are welcome.")?;
+    office.import("wiki").await?;
+    office.erase("--stdin", "Quist").await?;
+    for (documents, path, text) in [
+        (false, "help.md", "Call Quist in room 1."),
+        (false, "help.md", "Call Quist in room 2."),
+        (false, "notes/other.md", "Stay calm. Call Quist in room 1."),
+        (true, "help.md", "Call Quist in room 2."),
+        (true, "notes/other.md", "Stay calm. Call Quist in room 1."),
+    ] {
+        let route = format!("POST /api/graph/import?format=vault&folder=laptop&project=handbook&documents={documents}");
+        let report = office.cara.call(&route, json!({path: text})).await?;
+        assert!(
+            !office.everything().await?.contains("Quist"),
+            "{documents} {path}: {report}"
+        );
+    }
+    Ok(())
+}
