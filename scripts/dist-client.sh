@@ -103,8 +103,8 @@ for target in ${TARGETS:-$("$python" scripts/client_package.py targets)}; do
             cargo fetch --locked --quiet "${cargo_flags[@]}"
             exit
         fi
-        "$cargo" rustc ${CI:+--locked} -p waggle-client --bin waggle-client --no-default-features --profile client \
-            "${cargo_flags[@]}" -- ${rustc_flags[@]+"${rustc_flags[@]}"}
+        "$cargo" rustc ${CI:+--locked} -p waggle-client --bin waggle-client --no-default-features --features converters \
+            --profile client "${cargo_flags[@]}" -- ${rustc_flags[@]+"${rustc_flags[@]}"}
         "$python" scripts/client_package.py archive "$target" "$CARGO_TARGET_DIR/$target/client" "$out"
     ) >&2
 done

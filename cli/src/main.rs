@@ -154,6 +154,9 @@ enum Command {
 fn main() -> ExitCode {
     // First of all: TLS without a provider would panic later.
     waggle_config::certificates::install_provider();
+    if let Some(code) = waggle_client::converter::run_if_asked() {
+        return code;
+    }
     waggle_config::release::set_commit(env!("WAGGLE_BUILD_COMMIT"));
     let mut arguments = client::serve::arguments();
     let matches = help::choose(Cli::command(), &mut arguments).try_get_matches_from(arguments);

@@ -7,6 +7,8 @@ pub mod command;
 pub mod commands;
 pub mod connect;
 pub mod context;
+#[doc(hidden)]
+pub mod converter;
 pub mod failure;
 pub mod oauth;
 pub mod output;

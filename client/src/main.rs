@@ -59,6 +59,9 @@ fn main() -> ExitCode {
 }
 
 fn run() -> ExitCode {
+    if let Some(code) = waggle_client::converter::run_if_asked() {
+        return code;
+    }
     waggle_config::certificates::install_provider();
     waggle_client::program::set_client();
     let mut arguments = serve::arguments();

@@ -42,6 +42,11 @@ impl Skipped {
         count(&mut self.left_out, kind, 1);
     }
 
+    #[doc(hidden)]
+    pub fn leave_out_many(&mut self, kind: &str, parts: u64) {
+        count(&mut self.left_out, kind, parts);
+    }
+
     /// Counts a record of a log that is no message. `known` lists the kinds that its reader expects, separated by spaces.
     pub(super) fn other_record(&mut self, kind: &str, known: &str) {
         self.leave_out(kind);
@@ -81,7 +86,10 @@ impl Skipped {
             report.insert("unstored_count".to_owned(), json!(earlier + self.unstored));
         }
         if !self.left_out.is_empty() {
-            report.insert("left_out".to_owned(), json!(self.left_out));
+            let all = report.entry("left_out").or_insert_with(|| json!({}));
+            for (kind, parts) in &self.left_out {
+                all[kind] = json!(all[kind].as_u64().unwrap_or(0) + parts);
+            }
         }
         if !self.unknown.is_empty() {
             report.insert("unknown_records".to_owned(), json!(self.unknown));

@@ -1,4 +1,4 @@
-//! Word, OpenDocument, HTML and PDF files, through the real `pandoc` and `pdftotext`.
+//! Converted files, through the program's own child process and the real `pdftotext`. `pandoc` only writes some of them.
 
 use std::io::{Cursor, Write as _};
 
@@ -15,6 +15,15 @@ fn pdf(commands: &str) -> String {
          4 0 obj <</Length {}>> stream\n{commands}\nendstream endobj\ntrailer <</Root 1 0 R>>\n%%EOF\n",
         commands.len()
     )
+}
+
+/// Versions of Poppler pad a column differently.
+fn narrowed(text: &str) -> String {
+    let mut narrow = text.to_owned();
+    while narrow.contains("    ") {
+        narrow = narrow.replace("    ", "   ");
+    }
+    narrow
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -38,28 +47,29 @@ async fn each_kind_is_read_and_a_bad_file_stops_no_other() -> Result<()> {
     let expected = [
         "days.docx › Days\nWe have 25 days.",
         "days.odt › Days\nWe have 25 days.",
-        "lunch.pdf\nOslo 90\nLyon 70",
+        "lunch.pdf\nOslo   90\nLyon   70",
         "page.html › Pets\nDogs are welcome.",
     ];
 
     let (_, report, errors) = attempt(office.waggle(&office.cara, &format!("{IMPORT} wiki"))?).await?;
-    assert_eq!(office.texts().await?, expected, "{report} {errors}");
+    let texts = async || anyhow::Ok(Vec::from_iter(office.texts().await?.iter().map(|text| narrowed(text))));
+    assert_eq!(texts().await?, expected, "{report} {errors}");
     let skipped = report["skipped"].to_string();
     assert!(
         skipped.contains("broken.docx") && skipped.contains("may be a scan"),
         "{skipped}"
     );
 
-    // A machine without the programs names them, and takes no page away.
+    // A machine without Poppler names it, and takes no page away.
     let mut bare = office.waggle(&office.cara, &format!("{IMPORT} --yes wiki"))?;
     bare.env("PATH", office.path("nothing"));
     let (code, report, _) = attempt(bare).await?;
     let skipped = report["skipped"].to_string();
     assert!(
-        code != 0 && skipped.contains("install pandoc") && skipped.contains("poppler-utils"),
+        code != 0 && !skipped.contains("days.") && skipped.contains("poppler-utils"),
         "{report}"
     );
-    assert_eq!(office.texts().await?, expected);
+    assert_eq!(texts().await?, expected);
     Ok(())
 }
 
@@ -125,5 +135,58 @@ async fn a_table_keeps_its_header_and_a_footnote_its_heading() -> Result<()> {
     }
     office.import("wiki").await?;
     assert_eq!(office.texts().await?, expected);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_folders_new_kinds_are_read_only_on_request() -> Result<()> {
+    let office = Office::start().await?;
+    office.write("wiki/a.md", "Lunch is at noon.")?;
+    office.write("wiki/pay.csv", b"Role;Pay\nK\xf6chin;90\n")?;
+    office.write("wiki/old.doc", "")?;
+    let run = async |options: &str| attempt(office.waggle(&office.cara, &format!("{IMPORT} {options}"))?).await;
+    let (code, report, _) = run("wiki").await?;
+    let skipped = report["skipped"].to_string();
+    assert!(code == 0 && skipped.contains("--include csv") && skipped.contains("save it as .docx"), "{report}");
+    assert_eq!(office.texts().await?.len(), 1);
+
+    let expected = ["a.md\nLunch is at noon.", "pay.csv\n| Role | Pay |\n|---|---|\n| Köchin | 90 |"];
+    let (_, report, _) = run("--include csv,vtt wiki").await?;
+    assert!(report["warnings"].to_string().contains("windows-1252"), "{report}");
+    assert_eq!(office.texts().await?, expected);
+    run("wiki").await?;
+    assert_eq!(office.texts().await?, expected);
+    Ok(())
+}
+
+/// Each of its cells repeats one long text, which only the parser multiplies.
+#[cfg(target_os = "linux")]
+#[tokio::test(flavor = "multi_thread")]
+async fn a_swollen_file_is_refused_under_the_memory_limit() -> Result<()> {
+    let space = "xmlns='http://schemas.openxmlformats.org/spreadsheetml/2006/main'";
+    let kinds = "http://schemas.openxmlformats.org/officeDocument/2006/relationships";
+    let row = format!("<row>{}</row>", "<c t='s'><v>0</v></c>".repeat(100));
+    let mut archive = zip::ZipWriter::new(Cursor::new(Vec::new()));
+    for (name, xml) in [
+        ("workbook.xml", format!("<workbook {space} xmlns:r='{kinds}'><sheets><sheet name='A' r:id='a'/></sheets></workbook>")),
+        (
+            "_rels/workbook.xml.rels",
+            format!(
+                "<Relationships xmlns='http://schemas.openxmlformats.org/package/2006/relationships'>\
+                 <Relationship Id='a' Type='{kinds}/worksheet' Target='a.xml'/></Relationships>"
+            ),
+        ),
+        ("sharedStrings.xml", format!("<sst {space}><si><t>{}</t></si></sst>", "a".repeat(1 << 20))),
+        ("a.xml", format!("<worksheet {space}><sheetData>{}</sheetData></worksheet>", row.repeat(30))),
+    ] {
+        archive.start_file(format!("xl/{name}"), zip::write::SimpleFileOptions::default())?;
+        archive.write_all(xml.as_bytes())?;
+    }
+    let office = Office::start().await?;
+    office.write("wiki/a.md", "Lunch is at noon.")?;
+    office.write("wiki/swollen.xlsx", archive.finish()?.into_inner())?;
+    let (code, report, _) = attempt(office.waggle(&office.cara, &format!("{IMPORT} --include xlsx wiki"))?).await?;
+    assert!(code != 0 && report["skipped"].to_string().contains("MiB of memory"), "{report}");
+    assert_eq!(office.texts().await?, ["a.md\nLunch is at noon."]);
     Ok(())
 }

@@ -16,6 +16,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("waggle-proto", &["waggle-domain", "waggle-compress"]),
     ("waggle-config", &["waggle-domain"]),
     ("waggle-compress", &[]),
+    ("waggle-convert", &["waggle-domain"]),
+    ("pdf-inspector", &[]),
     (
         "waggle-formats",
         &["waggle-language", "waggle-domain", "waggle-compress"],
@@ -75,11 +77,18 @@ const ARROWS: &[(&str, &[&str])] = &[
     ),
     (
         "waggle-client",
-        &["waggle-domain", "waggle-language", "waggle-config", "waggle-formats"],
+        &[
+            "waggle-domain",
+            "waggle-language",
+            "waggle-config",
+            "waggle-formats",
+            "waggle-convert",
+        ],
     ),
     (
         "waggle-fuzz",
         &[
+            "waggle-convert",
             "waggle-language",
             "waggle-compress",
             "waggle-federation",
@@ -149,6 +158,7 @@ const KEPT: &[(&str, &[&str])] = &[
     ("openraft", &["waggle-shard", "waggle-store"]),
     ("quinn", &["waggle-federation"]),
     ("rmcp", &["waggle-gateway"]),
+    ("anydoc", &["waggle-convert"]),
     ("tokenizers", &["waggle-recall"]),
     ("clap", &["waggle", "waggle-client"]),
     ("rusqlite", &["waggle", "waggle-client"]),
@@ -271,6 +281,7 @@ fn the_domain_links_no_language_rule_and_the_client_no_server() -> Result<()> {
         "rmcp",
         "waggle-recall",
         "waggle-gateway",
+        "anydoc",
     ];
     let mut problems = Vec::new();
     for (package, banned) in [
@@ -279,7 +290,7 @@ fn the_domain_links_no_language_rule_and_the_client_no_server() -> Result<()> {
             &[NOT_IN_MEMORY, &["waggle-language", "rust-stemmers"]].concat()[..],
         ),
         ("waggle-client", &server),
-        ("waggle", &["waggle-memory"]),
+        ("waggle", &["waggle-memory", "lopdf"]),
     ] {
         let linked = linked(package)?;
         assert!(linked.iter().any(|name| name == "uuid"), "{linked:?}");

@@ -2,12 +2,13 @@
 
 mod choose;
 mod convert;
+mod decode;
 mod git;
 mod paths;
+mod pdf;
 mod program;
 mod release;
 mod tally;
-mod text_boxes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -15,7 +16,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
-use waggle_formats::vault::documents::Source;
+use waggle_formats::vault::documents::{Source, is_converted};
 
 use super::progress::Progress;
 use super::source::Upload;
@@ -24,6 +25,7 @@ use crate::client::Client;
 use crate::commands::source::{Pages, Sources, Support, pause};
 use crate::failure::{self, Failure};
 use crate::output::{agrees, print_error};
+pub(super) use choose::FURTHER_KINDS;
 use choose::{Chosen, File};
 use tally::Tally;
 
@@ -47,6 +49,8 @@ pub(super) struct Request<'a> {
     pub(super) release: &'a [String],
     /// The page that a single file becomes.
     pub(super) page: Option<&'a str>,
+    /// Those of [`FURTHER_KINDS`] that a folder's files may have.
+    pub(super) kinds: &'a [String],
 }
 
 /// `send_vault` imports the files that are no pages, and all of them into a cluster before format 8.
@@ -59,7 +63,7 @@ pub(super) fn import(
     let is_named = request.source.is_named();
     let sources = Sources::new(client, &request.source);
     let support = sources.support()?;
-    let chosen = Chosen::of(request.path, is_named, support >= Support::Pages, progress);
+    let chosen = Chosen::of(request, support >= Support::Pages, progress);
     let mut chosen = chosen.with_context(|| format!("read {}", request.path.display()))?;
     let mut tally = Tally::new(request.dry_run);
 
@@ -68,9 +72,12 @@ pub(super) fn import(
     if is_named {
         stored = sources.pages(true)?;
         paths::assign(request, &mut chosen, &stored, &sources)?;
-        if chosen.is_folder {
-            missing = Missing::of(&chosen, &stored, &request.source);
-        }
+    }
+    if support == Support::Pages && chosen.pages.iter().any(|file| is_converted(&file.path)) {
+        chosen.keep_converted_pages(&request.source, &sources.pages(false)?);
+    }
+    if is_named && chosen.is_folder {
+        missing = Missing::of(&chosen, &stored, &request.source);
     }
     let mut options = json!({});
     if support == Support::HeldText {
@@ -235,12 +242,14 @@ impl Sender<'_> {
         let mut bytes = 0;
         for (number, file) in files.iter().enumerate() {
             progress.step(&format!("{doing} page {} of {}", number + 1, files.len()), None);
-            match file.text() {
-                Ok(text) => {
+            match file.read() {
+                Ok(read) => {
+                    tally.add_read(&file.path, &read);
+                    let text = read.text;
                     bytes += text.len();
                     let mut sent = json!({"path": file.path, "text": text, "committed_at": file.committed_at});
                     if self.support == Support::HeldText {
-                        sent["reader"] = json!(file.reader());
+                        sent["reader"] = json!(convert::reader(&file.path));
                         sent["release"] = json!(self.released.contains(&file.path));
                     }
                     batch.push(sent);

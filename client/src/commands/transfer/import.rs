@@ -59,6 +59,9 @@ pub struct Import {
     /// Make the project's source of this name match the folder, from any machine. Missing files go to the trash.
     #[arg(long, value_name = "NAME", requires = "documents", value_parser = crate::commands::source::source_name)]
     source: Option<String>,
+    /// Also read a folder's files of these kinds, separated by commas.
+    #[arg(long, value_name = "KINDS", requires = "source", value_delimiter = ',', value_parser = super::documents::FURTHER_KINDS)]
+    include: Vec<String>,
     /// Show the held text of this page, and then import it too. Can be repeated.
     #[arg(long, value_name = "PAGE", requires = "documents")]
     release: Vec<String>,
@@ -258,6 +261,7 @@ fn import_documents(path: &Path, args: &Import, client: &Client) -> Result<Value
         yes: args.yes,
         release: &args.release,
         page: args.page.as_deref(),
+        kinds: &args.include,
     };
     let progress = Progress::start();
     let send_vault = |upload: &Upload| {

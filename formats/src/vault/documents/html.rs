@@ -1,4 +1,4 @@
-//! The HTML inside Markdown. Converters write a table that way if its cells have paragraphs or lists.
+//! The HTML inside Markdown. People and converters write a table that way if its cells are merged, or have paragraphs or lists.
 
 use std::sync::LazyLock;
 
@@ -15,7 +15,11 @@ static LAYOUT: LazyLock<Regex> =
     LazyLock::new(|| pattern(r#"</?[\w.]+(?:\s+(?:class|className|id|style|align|role|markdown)="[^"]*")*\s*/?>"#));
 static TABLE: LazyLock<Regex> = LazyLock::new(|| pattern(r"(?is)<table\b.*</table>"));
 static TAG: LazyLock<Regex> = LazyLock::new(|| pattern(r"<(/?[a-zA-Z]\w*)[^<>]*>"));
+static SPAN: LazyLock<Regex> = LazyLock::new(|| pattern(r#"(?i)\b(row|col)span\s*=\s*["']?(\d+)"#));
 static ENTITY: LazyLock<Regex> = LazyLock::new(|| pattern(r"&#?\w+;"));
+
+/// What merged cells may add to a table. Beyond it, a small page could make a huge one.
+const REPEATED_BYTES_MAX: usize = 256 << 10;
 
 pub(super) fn add(source: &str, outline: &mut Outline) {
     let visible = INVISIBLE.replace_all(source, "");
@@ -23,12 +27,16 @@ pub(super) fn add(source: &str, outline: &mut Outline) {
         return add_text(&visible, outline);
     };
     add_text(visible.get(..table.start()).unwrap_or_default(), outline);
-    let mut rows = rows(table.as_str());
-    if let Some(header) = rows.first() {
-        let rule = "|---".repeat(header.matches(" |").count()) + "|";
-        rows.insert(1, rule);
+    let mut reader = Reader::default();
+    let one_line = table.as_str().replace(char::is_whitespace, " ");
+    let mut done = 0;
+    for tag in TAG.captures_iter(&one_line) {
+        let whole = tag.get_match();
+        reader.text += one_line.get(done..whole.start()).unwrap_or_default();
+        done = whole.end();
+        reader.tag(&tag[1].to_ascii_lowercase(), whole.as_str(), outline);
     }
-    outline.add(markdown::table(&rows.join("\n")));
+    reader.end_table(outline);
     add_text(visible.get(table.end()..).unwrap_or_default(), outline);
 }
 
@@ -39,21 +47,133 @@ fn add_text(source: &str, outline: &mut Outline) {
     }
 }
 
-/// Each row as a line of a Markdown table.
-fn rows(table: &str) -> Vec<String> {
-    let one_line = table.replace(char::is_whitespace, " ").replace('|', "\\|");
-    let plain = TAG.replace_all(&one_line, |tag: &Captures<'_>| {
-        match tag[1].to_ascii_lowercase().as_str() {
-            "tr" => "\n|",
-            "/td" | "/th" => " |",
-            "td" | "th" | "p" | "br" | "div" => " ",
-            "li" => " • ",
-            _ => "",
+#[derive(Default)]
+struct Reader {
+    rows: Vec<Vec<Option<String>>>,
+    /// The rows that have begun. Later ones have only what reaches down into them.
+    begun: usize,
+    /// Since the last cell began or ended.
+    text: String,
+    /// The rows and columns that the open cell spans.
+    cell: Option<(usize, usize)>,
+    open_tables: usize,
+    /// The open elements that strike text out, and those of their names inside them.
+    struck: Vec<String>,
+    repeated_bytes: usize,
+}
+
+impl Reader {
+    fn tag(&mut self, name: &str, whole: &str, outline: &mut Outline) {
+        let is_inner = self.open_tables > 1;
+        match name {
+            "table" => self.open_tables += 1,
+            "/table" if is_inner => self.open_tables -= 1,
+            "/table" => self.end_table(outline),
+            "tr" | "td" | "th" | "/td" | "/th" if is_inner => self.text.push(' '),
+            "tr" | "/td" | "/th" | "td" | "th" => {
+                self.end_cell(outline);
+                self.begun += usize::from(name == "tr");
+                if matches!(name, "td" | "th") {
+                    self.cell = Some((span(whole, "row"), span(whole, "col")));
+                }
+            }
+            "p" | "br" | "div" => self.text.push(' '),
+            "li" => self.text += " • ",
+            _ => {}
         }
-    });
-    let decoded = ENTITY.replace_all(&plain, |entity: &Captures<'_>| decode(&entity[0]));
-    let lines = decoded.lines().map(str::trim).filter(|line| !line.is_empty());
-    lines.map(str::to_owned).collect()
+        let strikes = matches!(name, "s" | "del" | "strike") || whole.contains("line-through");
+        let last = self.struck.last().map(String::as_str);
+        if strikes || last == Some(name) {
+            self.text += if self.struck.is_empty() { "~~" } else { "" };
+            self.struck.push(name.to_owned());
+        } else if last.is_some() && last == name.strip_prefix('/') {
+            self.struck.pop();
+            self.text += if self.struck.is_empty() { "~~" } else { "" };
+        }
+    }
+
+    /// Each place of a merged cell gets its text, because a long table is divided between its rows.
+    fn end_cell(&mut self, outline: &mut Outline) {
+        let mut written = std::mem::take(&mut self.text).replace('|', "\\|");
+        if !std::mem::take(&mut self.struck).is_empty() {
+            written += "~~";
+        }
+        let decoded = ENTITY.replace_all(&written, |entity: &Captures<'_>| decode(&entity[0]));
+        let text = decoded.trim_matches(' ').replace("~~~~", "");
+        // A caption, or text between two tables.
+        let Some((mut height, mut width)) = self.cell.take() else {
+            return outline.add(Block::prose(&text));
+        };
+        let first = self.begun.saturating_sub(1);
+        self.begun = first + 1;
+        let own = self.rows.get(first).map_or(&[][..], Vec::as_slice);
+        let column = own.iter().take_while(|place| place.is_some()).count();
+        let more = (height * width - 1) * (text.len() + 3) + (height - 1) * column;
+        if self.repeated_bytes + more > REPEATED_BYTES_MAX {
+            let warning = "a table has too many merged cells, so some values may be in other columns".to_owned();
+            outline
+                .warnings
+                .extend((!outline.warnings.contains(&warning)).then_some(warning));
+            (height, width) = (1, 1);
+        } else {
+            self.repeated_bytes += more;
+        }
+        self.rows.resize(self.rows.len().max(first + height), Vec::new());
+        for row in &mut self.rows[first..first + height] {
+            row.resize(row.len().max(column + width), None);
+            row[column..column + width].fill(Some(text.clone()));
+        }
+    }
+
+    fn end_table(&mut self, outline: &mut Outline) {
+        self.end_cell(outline);
+        self.open_tables = 0;
+        let mut rows = std::mem::take(&mut self.rows);
+        rows.truncate(std::mem::take(&mut self.begun));
+        let mut lines = Vec::new();
+        for row in rows.iter().filter(|row| !row.is_empty()) {
+            let cells = row
+                .iter()
+                .map(|cell| format!(" {} |", cell.as_deref().unwrap_or_default()));
+            lines.push(format!("|{}", String::from_iter(cells)));
+            if lines.len() == 1 {
+                lines.push("|---".repeat(row.len()) + "|");
+            }
+        }
+        outline.add(markdown::table(&lines.join("\n")));
+    }
+}
+
+fn span(tag: &str, kind: &str) -> usize {
+    let found = SPAN.captures_iter(tag).find(|span| span[1].eq_ignore_ascii_case(kind));
+    found.and_then(|span| span[2].parse().ok()).unwrap_or(1).clamp(1, 1_000)
+}
+
+/// How much of `rest` belongs to a table that `block` leaves open. A blank line ends HTML in Markdown, but not the table.
+pub(super) fn rest_of_table(block: &str, rest: &str) -> usize {
+    let depth_change = |tag: &Captures<'_>| match tag[1].to_ascii_lowercase().as_str() {
+        "table" => 1,
+        "/table" => -1,
+        _ => 0,
+    };
+    let mut depth: i32 = TAG.captures_iter(block).map(|tag| depth_change(&tag)).sum();
+    if depth <= 0 {
+        return 0;
+    }
+    // Code and headings inside a table would be lost in one line, so such a table stays as it is written.
+    let limit = rest.floor_char_boundary(REPEATED_BYTES_MAX);
+    for tag in TAG.captures_iter(rest.get(..limit).unwrap_or_default()) {
+        depth += depth_change(&tag);
+        if depth == 0 {
+            let inside = rest.get(..tag.get_match().end()).unwrap_or_default();
+            return if inside.contains("```") || inside.contains("\n#") {
+                0
+            } else {
+                inside.len()
+            };
+        }
+    }
+    0
 }
 
 fn decode(entity: &str) -> String {

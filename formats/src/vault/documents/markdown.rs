@@ -60,7 +60,14 @@ pub(super) fn read(text: &str, syntax: Syntax, outline: &mut Outline) {
     let text = without_comments(text, syntax, &mut outline.warnings);
     let text = EMBEDDED.replace_all(&text, "$1");
     let mut done = 0;
-    for (special, range) in specials(&text) {
+    for (special, mut range) in specials(&text) {
+        if range.end <= done {
+            continue;
+        }
+        if matches!(special, Special::Html) {
+            let (block, rest) = (text.get(range.start.max(done)..range.end), text.get(range.end..));
+            range.end += html::rest_of_table(block.unwrap_or_default(), rest.unwrap_or_default());
+        }
         // Inside a list or a quotation, its lines start before it does.
         let line_start = text.get(..range.start).and_then(|before| before.rfind('\n'));
         let start = line_start.map_or(0, |at| at + 1).max(done);

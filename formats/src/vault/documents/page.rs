@@ -32,7 +32,7 @@ impl Syntax {
         let (_, extension) = path.rsplit_once('.')?;
         Some(match extension.to_ascii_lowercase().as_str() {
             "md" | "markdown" => Self::Markdown,
-            "docx" | "odt" | "html" | "htm" => Self::Converted,
+            "docx" | "odt" | "html" | "htm" | "pptx" | "xlsx" | "csv" | "vtt" => Self::Converted,
             "mdx" => Self::Mdx,
             "rst" => Self::ReStructuredText,
             "adoc" | "asciidoc" => Self::AsciiDoc,
@@ -133,6 +133,25 @@ impl Outline {
         }
     }
 
+    /// The text of a PDF, with a form feed after each page. Spaces align the columns of its tables, so those keep their lines.
+    fn printed_pages(&mut self, text: &str) {
+        let pages = Vec::from_iter(text.trim_end().split('\u{c}'));
+        for (at, page) in pages.iter().enumerate().filter(|(_, page)| !page.trim().is_empty()) {
+            if pages.len() > 1 {
+                self.heading(1, &format!("Page {}", at + 1));
+            }
+            let lines = Vec::from_iter(page.lines());
+            for paragraph in lines.split(|line| line.trim().is_empty()) {
+                let text = paragraph.join("\n");
+                self.add(if text.contains("   ") {
+                    Block::lines("", &text, "")
+                } else {
+                    Block::prose(&text)
+                });
+            }
+        }
+    }
+
     /// Nothing else would have the words of a heading with nothing below it.
     fn keep_bare_heading(&mut self) {
         if let Some((_, title)) = self.open.last().filter(|_| self.is_bare) {
@@ -190,6 +209,7 @@ impl Page {
             Syntax::Markdown | Syntax::Mdx | Syntax::Converted => markdown::read(body, syntax, &mut outline),
             Syntax::ReStructuredText => markup::read_restructured(body, &mut outline),
             Syntax::AsciiDoc => markup::read_asciidoc(body, &mut outline),
+            Syntax::Plain if is_converted(path) => outline.printed_pages(body),
             Syntax::Plain => outline.paragraphs(&body.replace('\u{c}', "\n\n")),
         }
         outline.keep_bare_heading();
@@ -311,7 +331,7 @@ fn with_line_feeds(text: &str) -> String {
 }
 
 /// Output that was pasted from a terminal has its colour codes.
-fn without_colours(text: &str) -> String {
+pub fn without_colours(text: &str) -> String {
     let mut pieces = text.split("\u{1b}[");
     let mut plain = pieces.next().unwrap_or_default().to_owned();
     for piece in pieces {

@@ -89,7 +89,7 @@ export function Documents({ preview }: { preview?: Preview }) {
                             )}
                             {mayAdd ? (
                                 <p class="muted">
-                                    Drop Word, PDF, Markdown or text files here. A file replaces the upload that has its
+                                    Drop Word, PDF, CSV, .vtt, Markdown or text files here. A file replaces the upload that has its
                                     name.
                                 </p>
                             ) : (

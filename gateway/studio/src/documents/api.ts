@@ -56,7 +56,7 @@ export interface Uploaded {
 /** Stores a file as the page with its name, or in the place of `replaced`. With `release`, its held text is stored too. */
 export async function upload(project: string, file: File, replaced?: Page, release?: true): Promise<Uploaded> {
     const path = file.name.normalize("NFC");
-    const text = await readFile(file);
+    const { text, warnings } = await readFile(file);
     const stored = await pagesOf(project, UPLOADS);
     const namesake = stored.find((page) => page.path.normalize("NFC") === path);
     if (replaced && namesake && namesake.key !== replaced.key) {
@@ -82,6 +82,7 @@ export async function upload(project: string, file: File, replaced?: Page, relea
     const notes = held
         ? ["Some text is held and not stored, because it may be what somebody has erased."]
         : [release ? "Stored with its held text." : (namesake ?? replaced) ? replacement : "Added."];
+    notes.push(...warnings);
     // The last warning then names the command that releases the text.
     notes.push(...(page.warnings ?? []).slice(0, held ? -1 : undefined));
     if (page.conflicts?.some(({ reason }) => reason !== "erased"))

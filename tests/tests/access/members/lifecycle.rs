@@ -96,11 +96,17 @@ async fn a_join_locks_no_key_out_and_hides_no_deletion() -> Result<()> {
         .await?;
     hana.store("care", "The desk answers within a day").await?;
     let invoice = bill.store("billing", "Invoices go out on Mondays").await?;
-    edit(&hana, json!([{"action": "rename", "name": "care", "new_name": "billing"}])).await?;
+    edit(
+        &hana,
+        json!([{"action": "rename", "name": "care", "new_name": "billing"}]),
+    )
+    .await?;
 
     bill.store("billing", "Reminders go out on Fridays").await?;
     assert!(!bill.finds("desk answers", "within a day").await?);
-    let found = hana.agent("query_graph", json!({"query": "reminders", "project": "care"})).await?;
+    let found = hana
+        .agent("query_graph", json!({"query": "reminders", "project": "care"}))
+        .await?;
     assert!(found.contains("Fridays"), "{found}");
     hana.tool("delete_node", json!({"node_id": invoice})).await?;
     for name in ["care", "billing"] {
@@ -110,7 +116,11 @@ async fn a_join_locks_no_key_out_and_hides_no_deletion() -> Result<()> {
 
     edit(&hana, json!(restricted("board", &["Hana"]))).await?;
     edit(&hana, json!([{"action": "add", "name": "design"}])).await?;
-    let onto_open = edit(&hana, json!([{"action": "rename", "name": "board", "new_name": "design"}])).await;
+    let onto_open = edit(
+        &hana,
+        json!([{"action": "rename", "name": "board", "new_name": "design"}]),
+    )
+    .await;
     assert!(onto_open.is_err_and(|error| error.to_string().contains("different people")));
     dev.stop()
 }

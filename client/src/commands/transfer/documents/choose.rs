@@ -6,17 +6,31 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Result, bail, ensure};
 use waggle_formats::foreign::Skipped;
-use waggle_formats::vault::documents::{Syntax, is_draft, is_page};
+use waggle_formats::vault::documents::{Source, Syntax, is_converted, is_draft, is_page, without_colours};
 use waggle_formats::vault::{ArchiveError, ArchiveLimits, BASE_PATH, FILE_BYTES_MAX, belongs, document_path, is_note};
 
-use super::convert::Converter;
-use super::git;
+use super::convert::{self, Text};
+use super::{Request, git, key_of};
+use crate::commands::source::Pages;
 use crate::commands::transfer::progress::Progress;
 use crate::commands::transfer::{cursor_rules, vault};
 use crate::project::work_tree;
 
-const NO_DOCUMENT: &str =
-    "is no document; those are Markdown, text, reStructuredText, AsciiDoc, HTML, PDF, .docx and .odt files";
+const NO_DOCUMENT: &str = "is no document; those are Markdown, text, reStructuredText, AsciiDoc, HTML, PDF, .docx, .odt, .pptx, .xlsx, \
+    .csv and .vtt files";
+/// Imports of release 0.6.0 skip these, such as `salaries.xlsx`, so a folder's are read only on request.
+pub(crate) const FURTHER_KINDS: [&str; 4] = ["pptx", "xlsx", "csv", "vtt"];
+
+/// Why a file is not read, with the format that would be.
+fn refusal(path: &str) -> String {
+    let newer = match convert::extension(path).as_str() {
+        "doc" | "docm" | "rtf" | "pages" => "docx",
+        "ppt" | "pps" | "ppsx" | "pptm" | "odp" => "pptx",
+        "xls" | "xlsm" | "xlsb" | "ods" | "numbers" => "xlsx",
+        _ => return NO_DOCUMENT.to_owned(),
+    };
+    format!("has a format that is not read; save it as .{newer}")
+}
 
 pub(super) struct File {
     /// In the source.
@@ -26,24 +40,17 @@ pub(super) struct File {
 }
 
 impl File {
-    /// The name and version of what converts it.
-    pub(super) fn reader(&self) -> Option<&'static str> {
-        Converter::of(&self.path).map(Converter::reader)
-    }
-
-    /// The text that is sent.
-    pub(super) fn text(&self) -> Result<String> {
-        let text = match Converter::of(&self.path) {
-            Some(converter) => converter.convert(&self.place)?,
-            None => vault::read(&self.place, FILE_BYTES_MAX)?,
-        };
+    /// What is sent.
+    pub(super) fn read(&self) -> Result<Text> {
+        let mut read = convert::read(&self.path, &self.place)?;
         ensure!(
-            text.len() <= FILE_BYTES_MAX,
+            read.text.len() <= FILE_BYTES_MAX,
             "has more than {FILE_BYTES_MAX} bytes of text; split it"
         );
-        ensure!(!text.contains('\0'), "has a NUL character, so it is no text");
+        ensure!(!read.text.contains('\0'), "has a NUL character, so it is no text");
         // As JSON, each would take six bytes.
-        Ok(text.replace(|c: char| c.is_control() && !c.is_whitespace(), " "))
+        read.text = without_colours(&read.text).replace(|c: char| c.is_control() && !c.is_whitespace(), " ");
+        Ok(read)
     }
 }
 
@@ -57,6 +64,8 @@ pub(super) struct Chosen {
     pub(super) skipped: Skipped,
     pub(super) is_folder: bool,
     is_named: bool,
+    /// Those of [`FURTHER_KINDS`] that were asked for.
+    kinds: Vec<String>,
     /// The cluster is in format 8.
     has_pages: bool,
     /// The paths that Git ignores. Those of folders end in `/`.
@@ -67,11 +76,13 @@ pub(super) struct Chosen {
 }
 
 impl Chosen {
-    pub(super) fn of(path: &Path, is_named: bool, has_pages: bool, progress: &Progress) -> Result<Self> {
+    pub(super) fn of(request: &Request<'_>, has_pages: bool, progress: &Progress) -> Result<Self> {
+        let path = request.path;
         let whole = path.canonicalize()?;
         let mut chosen = Self {
             is_folder: whole.is_dir(),
-            is_named,
+            is_named: request.source.is_named(),
+            kinds: request.kinds.to_vec(),
             has_pages,
             ..Self::default()
         };
@@ -86,7 +97,7 @@ impl Chosen {
         } else {
             // A link keeps the name under which it was given.
             let name = path.file_name().unwrap_or_default().to_string_lossy();
-            ensure!(Syntax::of(&name).is_some(), "it {NO_DOCUMENT}");
+            ensure!(Syntax::of(&name).is_some(), "it {}", refusal(&name));
             chosen.add_file(&name, &whole)?;
         }
         if !chosen.pages.is_empty() && work_tree(folder).is_some() {
@@ -98,6 +109,32 @@ impl Chosen {
             }
         }
         Ok(chosen)
+    }
+
+    /// A server before format 9 does not notice another reader, so this client's text would end corrections and bring erased text back.
+    pub(super) fn keep_converted_pages(&mut self, source: &Source, stored: &Pages) {
+        let present = BTreeSet::from_iter(self.pages.iter().map(|file| key_of(source, &file.path)));
+        let converted = Vec::from_iter(stored.pages.iter().filter(|page| is_converted(&page.path)));
+        let mut known = BTreeSet::from_iter(stored.gone.iter().chain(converted.iter().map(|page| &page.key)));
+        known.retain(|key| present.contains(*key));
+        // A new file may be a missing page under another name.
+        let missing = converted
+            .iter()
+            .filter(|page| self.is_folder && !present.contains(&page.key));
+        let missing = Vec::from_iter(missing.map(|page| page.path.clone()));
+        for file in std::mem::take(&mut self.pages) {
+            let is_known = known.contains(&key_of(source, &file.path));
+            if !is_converted(&file.path) || (!is_known && missing.is_empty()) {
+                self.pages.push(file);
+                continue;
+            }
+            if !is_known {
+                self.unreadable.extend(missing.iter().cloned());
+            }
+            let why = "waits until the cluster's upgrade is finalized, because an earlier reader may have stored it";
+            self.skipped.mention(&file.path, why);
+            self.unreadable.push(file.path);
+        }
     }
 
     fn add_root(&mut self, folder: &Path) -> Result<()> {
@@ -190,7 +227,7 @@ impl Chosen {
         let is_lock = entry.file_name().to_string_lossy().starts_with("~$");
         ensure!(
             as_rules.is_some() || (Syntax::of(path).is_some() && !is_lock),
-            "{NO_DOCUMENT}"
+            refusal(path)
         );
         ensure!(kind.is_file(), "is a link or another special file");
         if let Some(packed) = as_rules {
@@ -204,6 +241,11 @@ impl Chosen {
             self.is_named || is_released,
             "is read only with --source, or when it is imported alone"
         );
+        let kind = convert::extension(path);
+        ensure!(
+            !FURTHER_KINDS.contains(&kind.as_str()) || self.kinds.contains(&kind),
+            "is read only with --include {kind}, or when it is imported alone"
+        );
         self.add_file(path, &entry.path())
     }
 
@@ -216,11 +258,13 @@ impl Chosen {
             place: place.to_owned(),
             committed_at: None,
         };
-        let is_converted = Converter::of(path).is_some();
-        let text = if is_converted { String::new() } else { file.text()? };
+        let is_converted = is_converted(path);
+        let text = if is_converted { String::new() } else { file.read()?.text };
+        // Only a document can be in another charset than Unicode.
+        let is_page = || is_page(path, vault::read_note(place).as_deref().unwrap_or(&text));
         if is_draft(path, &text) {
             self.skipped.leave_out("draft");
-        } else if self.has_pages && (self.is_named || is_converted || is_page(path, &vault::read_note(place)?)) {
+        } else if self.has_pages && (self.is_named || is_converted || is_page()) {
             self.pages.push(file);
         } else {
             ensure!(!is_converted, "is read only once the cluster's upgrade is finalized");

@@ -52,7 +52,7 @@ pub(super) fn assign(request: &Request<'_>, chosen: &mut Chosen, stored: &Pages,
             let (path, of_other_folder) = page_of_file(&file.place, &stored.pages)?;
             // The import reports a file that cannot be read.
             if let Some(page) = of_other_folder
-                && let Ok(text) = file.text()
+                && let Ok(text) = file.read().map(|read| read.text)
                 && !share_half(&sources.text_of(&page.key)?, &text)
             {
                 let what = format!("the page {path} has this file's name, but another folder and other text");

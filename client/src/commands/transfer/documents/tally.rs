@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 use waggle_formats::foreign::Skipped;
 use waggle_formats::vault::documents::Source;
 
-use super::convert::NoText;
+use super::convert::{NoText, Text};
 use crate::output::decode;
 
 /// Conflicts and warnings that a report lists.
@@ -110,6 +110,14 @@ impl Tally {
     /// Whether another file continues a missing page, which must then not go to the trash.
     pub(super) fn continues(&self, key: &str) -> bool {
         self.renamed.contains_key(key) || self.awaited.contains(key)
+    }
+
+    pub(super) fn add_read(&mut self, path: &str, read: &Text) {
+        for (kind, count) in &read.left_out {
+            self.skipped.leave_out_many(kind, *count);
+        }
+        self.warnings
+            .extend(read.warnings.iter().map(|warning| format!("{path}: {warning}")));
     }
 
     pub(super) fn add_unread(&mut self, path: &str, error: &anyhow::Error) {

@@ -1,0 +1,72 @@
+//! Turns office files, web pages and transcripts into Markdown, as their reader sees them (docs/develop/design/documents.md).
+//!
+//! An office file is repaired and then parsed by anydoc. Every kind ends in anydoc's model, for which there is one writer.
+//! Only the two programs link this crate, and they run it in a child process.
+
+#![doc(hidden)]
+
+mod captions;
+mod html;
+mod package;
+mod repair;
+mod report;
+mod styles;
+mod write;
+mod xml;
+
+use anydoc::Format;
+use anydoc::model::{Block, Document};
+
+use package::Package;
+pub use report::{Error, ROWS_MAX, Report};
+
+/// What a file says, and what its reader should know about that.
+#[derive(Debug, serde::Serialize)]
+pub struct Converted {
+    pub text: String,
+    #[serde(flatten)]
+    pub report: Report,
+}
+
+/// `extension` is in lower case. The bytes of HTML, CSV and captions are UTF-8.
+pub fn convert(extension: &str, bytes: &[u8]) -> Result<Converted, Error> {
+    let mut report = Report::default();
+    let mut title = String::new();
+    let document = match extension {
+        "docx" => office(bytes, Format::Docx, repair::word::repair, &mut report)?,
+        "odt" => office(bytes, Format::Odt, repair::open_document::repair, &mut report)?,
+        "pptx" => office(bytes, Format::Pptx, repair::slides::repair, &mut report)?,
+        "xlsx" => repair::sheets::read(bytes, &mut report)?,
+        "csv" => values(bytes)?,
+        "vtt" => captions::read(&String::from_utf8_lossy(bytes))?,
+        "html" | "htm" => html::read(&String::from_utf8_lossy(bytes), &mut title, &mut report)?,
+        _ => return Err(Error::Damaged("no reader takes this kind of file".to_owned())),
+    };
+    let text = write::markdown(&document, &title, &mut report)?;
+    Ok(Converted { text, report })
+}
+
+type Repair = fn(&mut Package, &mut Report) -> Result<(), Error>;
+
+fn office(bytes: &[u8], format: Format, repair: Repair, report: &mut Report) -> Result<Document, Error> {
+    let mut package = Package::open(bytes)?;
+    repair(&mut package, report)?;
+    package.parse(format)
+}
+
+fn values(bytes: &[u8]) -> Result<Document, Error> {
+    // Excel names the separator in a first line, which it does not show.
+    let mut rows = bytes;
+    if bytes.starts_with(b"sep=") {
+        rows = bytes.splitn(2, |byte| *byte == b'\n').nth(1).unwrap_or_default();
+    }
+    // A value can have line breaks, so lines only bound the work. The rows are counted afterwards.
+    if rows.split(|byte| *byte == b'\n').count() > 20 * ROWS_MAX {
+        return Err(Error::TooManyRows);
+    }
+    let document = anydoc::to_document(rows, Format::Csv)?;
+    match document.blocks.first() {
+        Some(Block::Table(table)) if table.grid.len() > ROWS_MAX => Err(Error::TooManyRows),
+        _ => Ok(document),
+    }
+}

@@ -1,0 +1,273 @@
+//! Reads a workbook. anydoc leaves out what is hidden and formats the numbers, but knows nothing of fonts.
+
+use anydoc::Format;
+use anydoc::model::{Block, CellSlot, Document, Inline, Style};
+use roxmltree::Node;
+
+use crate::package::Package;
+use crate::report::{Error, ROWS_MAX, Report};
+use crate::styles::{Look, Position};
+use crate::xml::{self, Element as _, Repair, escape, tags, with_content};
+
+const NAMESPACE: &str = r#"xmlns="http://schemas.openxmlformats.org/spreadsheetml/2006/main""#;
+/// It switches striking on or off within a cell, while anydoc has the text. Unicode reserves it for use inside a program.
+const STRIKE: char = '\u{fdd0}';
+
+pub(crate) fn read(bytes: &[u8], report: &mut Report) -> Result<Document, Error> {
+    let mut package = Package::open(bytes)?;
+    let main = package.main_part("xl/workbook.xml")?;
+    let styles = package.text(&package.related(&main, "styles")?)?;
+    let strings = package.text(&package.related(&main, "sharedStrings")?)?;
+    let styles = xml::parse(&styles)?;
+    let strings = xml::parse(&strings)?;
+    let sheets = visible_sheets(&package, &main, report)?;
+    let mut cells = Cells {
+        looks: cell_looks(styles.root_element()),
+        strings: strings.root_element().children().filter(Node::is_element).collect(),
+        has_struck_number: false,
+        marks_numbers: false,
+    };
+    let conditional = styles.root_element().find(&["dxfs"]);
+    let may_strike =
+        conditional.is_some_and(|formats| formats.descendants().any(|one| one.name() == "strike" && one.is_on()));
+    let mut rows = 0;
+    for (name, part) in &sheets {
+        rows += inspect(&package, name, part, may_strike, report)?;
+        if rows > ROWS_MAX {
+            return Err(Error::TooManyRows);
+        }
+        package.repair(part, &mut cells)?;
+    }
+    // Only anydoc knows a number's text. A second reading, with a mark in the place of each struck number, tells where those are.
+    let mut marked = Document::default();
+    if cells.has_struck_number {
+        let mut copy = package.clone();
+        cells.marks_numbers = true;
+        for (_, part) in &sheets {
+            copy.repair(part, &mut cells)?;
+        }
+        marked = copy.parse(Format::Excel)?;
+    }
+    let mut document = package.parse(Format::Excel)?;
+    let marks = texts(&mut marked);
+    let all = texts(&mut document);
+    let is_aligned = marks.len() == all.len();
+    if cells.has_struck_number && !is_aligned {
+        report.warn("has struck numbers that could not be marked");
+    }
+    for (at, inlines) in all.into_iter().enumerate() {
+        let is_mark =
+            |mark: &Vec<Inline>| matches!(mark.first(), Some(Inline::Text { text, .. }) if text.chars().eq([STRIKE]));
+        let is_struck = is_aligned && is_mark(marks[at]);
+        *inlines = with_strikes(std::mem::take(inlines), is_struck);
+    }
+    Ok(document)
+}
+
+/// Their names and parts.
+fn visible_sheets(package: &Package, main: &str, report: &mut Report) -> Result<Vec<(String, String)>, Error> {
+    let relations = package.relations(main)?;
+    let text = package.text(main)?;
+    let tree = xml::parse(&text)?;
+    let mut visible = Vec::new();
+    for sheet in tree.descendants().filter(|node| node.name() == "sheet") {
+        if matches!(sheet.value("state"), "hidden" | "veryHidden") {
+            report.leave_out("hidden_sheet", 1);
+            continue;
+        }
+        let name = sheet.value("name");
+        match relations.iter().find(|relation| relation.id == sheet.relation()) {
+            Some(relation) if package.has(&relation.part) => visible.push((name.to_owned(), relation.part.clone())),
+            _ => return Err(Error::Damaged(format!("its sheet {name} is missing"))),
+        }
+    }
+    Ok(visible)
+}
+
+fn is_hidden(line: Node<'_, '_>) -> bool {
+    line.is_true("hidden")
+        || [line.value("ht"), line.value("width")]
+            .iter()
+            .any(|size| size.parse() == Ok(0.0))
+}
+
+/// Reports what a sheet has beside its visible values. Returns the number of its visible rows.
+fn inspect(package: &Package, name: &str, part: &str, may_strike: bool, report: &mut Report) -> Result<usize, Error> {
+    let text = package.text(part)?;
+    let tree = match xml::parse(&text) {
+        Err(Error::TooLong) => return Err(Error::TooManyRows),
+        tree => tree?,
+    };
+    let mut has_filter = false;
+    let mut visible = 0;
+    let mut hidden = 0;
+    for node in tree.descendants() {
+        match node.name() {
+            "row" if !node.has_descendant("v") && !node.has_descendant("is") => {}
+            "row" if is_hidden(node) => hidden += 1,
+            "row" => visible += 1,
+            "col" if is_hidden(node) => report.leave_out("hidden_column", 1),
+            "filterColumn" => has_filter |= node.has_children(),
+            "c" if node.find(&["f"]).is_some()
+                && node.value("t") != "str"
+                && node.find(&["v"]).is_none_or(|value| !value.has_children()) =>
+            {
+                report.warn(format!(
+                    "sheet {name} has formulas without a saved result; open the file and save it again"
+                ));
+            }
+            "cfRule" if may_strike => report.warn(format!(
+                "sheet {name} may strike cells out by a condition, and those are not marked"
+            )),
+            _ => {}
+        }
+    }
+    for relation in package.relations(part)? {
+        match relation.kind.as_str() {
+            "comments" => report.leave_out("comment", package.count(&relation.part, &["comment"])?),
+            "table" => has_filter |= package.count(&relation.part, &["filterColumn"])? > 0,
+            "drawing" if package.count(&relation.part, &["t"])? > 0 => {
+                report.warn(format!("sheet {name} has text boxes, which were not read"));
+            }
+            _ => {}
+        }
+    }
+    report.leave_out("hidden_row", hidden);
+    if has_filter && hidden > 0 {
+        report.warn(format!(
+            "sheet {name} has a filter, and {hidden} hidden rows were left out; clear the filter to import them"
+        ));
+    }
+    Ok(visible)
+}
+
+/// Of a font, or of a run inside a cell.
+fn look(font: Node<'_, '_>) -> Look {
+    let name = font.find(&["name"]).or(font.find(&["rFont"]));
+    Look {
+        is_hidden: None,
+        is_struck: Some(font.find(&["strike"]).is_some_and(|strike| strike.is_on())),
+        position: Some(Position::named(font.setting(&["vertAlign"]))),
+        font: name.map(|name| name.value("val").to_owned()),
+    }
+}
+
+/// By the numbers that cells refer to.
+fn cell_looks(styles: Node<'_, '_>) -> Vec<Look> {
+    let list = |name: &str| {
+        let entries = styles.find(&[name]).into_iter().flat_map(|list| list.children());
+        Vec::from_iter(entries.filter(Node::is_element))
+    };
+    let fonts = list("fonts");
+    let mut looks = Vec::new();
+    for format in list("cellXfs") {
+        let font = fonts.get(format.value("fontId").parse().unwrap_or(0));
+        looks.push(font.map(|font| look(*font)).unwrap_or_default());
+    }
+    looks
+}
+
+struct Cells<'a, 'input> {
+    looks: Vec<Look>,
+    strings: Vec<Node<'a, 'input>>,
+    has_struck_number: bool,
+    /// This is the second reading.
+    marks_numbers: bool,
+}
+
+/// A string of runs as a reader sees it.
+fn shown(string: Node<'_, '_>, of_cell: &Look) -> String {
+    let mut text = String::new();
+    for run in string.children().filter(|run| matches!(run.name(), "t" | "r")) {
+        let own = run.find(&["rPr"]).map(look).unwrap_or_default().over(of_cell);
+        let words = own.shown(&run.words()).replace(STRIKE, "");
+        if own.is_struck == Some(true) && !words.trim().is_empty() {
+            text += &format!("{STRIKE}{words}{STRIKE}");
+        } else {
+            text += &words;
+        }
+    }
+    text
+}
+
+fn new_cell(cell: Node<'_, '_>, text: &str) -> String {
+    let mut attributes = String::new();
+    for name in ["r", "s"] {
+        let value = cell.value(name);
+        if !value.is_empty() && value.chars().all(|one| one.is_ascii_alphanumeric()) {
+            attributes += &format!(r#" {name}="{value}""#);
+        }
+    }
+    let text = escape(text);
+    format!(r#"<c {NAMESPACE}{attributes} t="inlineStr"><is><t xml:space="preserve">{text}</t></is></c>"#)
+}
+
+impl Repair for Cells<'_, '_> {
+    fn replace(&mut self, node: Node<'_, '_>) -> Option<String> {
+        // anydoc takes a row or a column without a size for a visible one.
+        if matches!(node.name(), "row" | "col") && is_hidden(node) && node.value("hidden").is_empty() {
+            let (start, end) = tags(node);
+            let start = start.replacen(char::is_whitespace, r#" hidden="1" "#, 1);
+            return Some(start + &self.content(node) + end);
+        }
+        if node.name() != "c" {
+            return None;
+        }
+        let look = self.looks.get(node.value("s").parse().unwrap_or(0))?;
+        let value = node.find(&["v"]).and_then(|value| value.text());
+        let string = match node.value("t") {
+            "s" => *self.strings.get(value?.trim().parse::<usize>().ok()?)?,
+            "inlineStr" if !self.marks_numbers => node.find(&["is"])?,
+            _ if value.is_some() && look.is_struck == Some(true) => {
+                self.has_struck_number = true;
+                return self.marks_numbers.then(|| new_cell(node, &STRIKE.to_string()));
+            }
+            "str" if !self.marks_numbers => {
+                return Some(with_content(
+                    node,
+                    &format!("<v {NAMESPACE}>{}</v>", escape(&look.shown(value?))),
+                ));
+            }
+            _ => return None,
+        };
+        let text = shown(string, look);
+        (text != string.words()).then(|| new_cell(node, &text))
+    }
+}
+
+/// The text of each cell that has any, in order.
+fn texts(document: &mut Document) -> Vec<&mut Vec<Inline>> {
+    let mut all = Vec::new();
+    for block in &mut document.blocks {
+        let Block::Table(table) = block else { continue };
+        for slot in table.grid.iter_mut().flatten() {
+            if let CellSlot::Origin(cell) = slot
+                && let Some(Block::Paragraph(inlines)) = cell.blocks.first_mut()
+            {
+                all.push(inlines);
+            }
+        }
+    }
+    all
+}
+
+fn with_strikes(inlines: Vec<Inline>, is_struck: bool) -> Vec<Inline> {
+    let mut styled = Vec::new();
+    for inline in inlines {
+        let Inline::Text { text, .. } = inline else {
+            styled.push(inline);
+            continue;
+        };
+        for (at, piece) in text.split(STRIKE).enumerate() {
+            let style = Style {
+                strike: is_struck || at % 2 == 1,
+                ..Style::PLAIN
+            };
+            styled.push(Inline::Text {
+                text: piece.to_owned(),
+                style,
+            });
+        }
+    }
+    styled
+}

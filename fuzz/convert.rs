@@ -1,0 +1,10 @@
+//! No document makes the repair pass or the writer panic.
+
+#![no_main]
+
+#[path = "../convert/tests/files.rs"]
+mod files;
+
+libfuzzer_sys::fuzz_target!(|choices: &[u8]| {
+    files::convert_generated(choices);
+});

@@ -1,0 +1,68 @@
+// Writes text and tables as the command line's converter does (convert/src/write.rs). Both are tested on the same files.
+
+/** Between the lines of a cell. With only a space, 120 above 150 would read as one number. */
+export const BREAK_IN_CELL = "<br>";
+/** A longer cell is a remark across its row, and is written only in its first column. */
+const REPEATED_LENGTH_MAX = 200;
+
+/** A file's own characters stay text, wherever Markdown would take them for markup. */
+export const escaped = (text: string) =>
+    text.replace(/[*`]|\\(?=[!-/:-@[-`{-~ ]|$)|<(?=[a-z/?])|~(?=~)|(?<=~)~|(?<=<)!|(?<=\{)%|(?<=\])\(/gi, "\\$&");
+
+/** A line of a paragraph, which must not start a heading, a quotation, an underline or a link's definition. */
+export const asLine = (line: string) => line.replace(/^([#>|]|[-=+]+$|\[(?!.*\]\().*\]:)/, "\\$&");
+
+/** A merged cell is the same object in each of its places. */
+export interface Cell {
+    text: string;
+}
+
+const filled = (row: Cell[]) => [...new Set(row)].filter((cell) => cell.text);
+const hasDigits = (row: Cell[]) => row.some((cell) => /\p{N}/u.test(cell.text));
+
+/** Leaves out the columns that are empty, or only continue the cells of an earlier one. */
+function withoutIdleColumns(rows: Cell[][]): Cell[][] {
+    const kept: Cell[][] = rows.map(() => []);
+    const width = rows.reduce((widest, row) => Math.max(widest, row.length), 0);
+    for (let column = 0; column < width; column++) {
+        if (!rows.some((row, at) => row[column]?.text && row[column] !== kept[at]?.at(-1))) continue;
+        for (const [at, row] of rows.entries()) kept[at]?.push(row[column] ?? { text: "" });
+    }
+    return kept;
+}
+
+/** Whether the second row divides a merged cell of the first, as "Low" and "High" do below "Price". */
+function divides(header: Cell[], next: Cell[]): boolean {
+    const isDivided = next.some((cell, at) => at > 0 && header[at] === header[at - 1] && cell !== next[at - 1] && cell.text);
+    const hasCorner = header[0] === next[0] || !header[0]?.text || !next[0]?.text;
+    return isDivided && (hasCorner || !hasDigits(next));
+}
+
+function line(row: Cell[]): string {
+    const isOneCell = new Set(row).size === 1;
+    let written = "|";
+    for (const [at, cell] of row.entries()) {
+        const isLeftOut = cell === row[at - 1] && (isOneCell || cell.text.length > REPEATED_LENGTH_MAX);
+        written += cell.text && !isLeftOut ? ` ${cell.text.replaceAll("|", "\\|")} |` : " |";
+    }
+    return written;
+}
+
+/** The rows of one text each at its top become paragraphs, so that the first row below them is the header. */
+export function table(grid: Cell[][]): string {
+    let rows = withoutIdleColumns(grid.filter((row) => filled(row).length));
+    const paragraphs = [];
+    while (rows[0] && filled(rows[0]).length === 1) {
+        const [corner, ...others] = rows[0];
+        if (!corner?.text && others.every((cell) => cell.text) && filled(rows[1] ?? []).length > 1) break;
+        paragraphs.push(asLine(filled(rows.shift() ?? [])[0]?.text ?? ""));
+    }
+    rows = withoutIdleColumns(rows);
+    while (rows[0] && rows[1] && rows.length > 2 && divides(rows[0], rows[1])) {
+        const [upper = [], lower = []] = rows;
+        const joined = lower.map((cell, at) => ({ text: filled([upper[at] ?? cell, cell]).map(({ text }) => text).join(": ") }));
+        rows.splice(0, 2, joined);
+    }
+    if (rows[0]) paragraphs.push(rows.map(line).toSpliced(1, 0, `${"|---".repeat(rows[0].length)}|`).join("\n"));
+    return paragraphs.join("\n\n");
+}

@@ -1,0 +1,38 @@
+// Studio's converters, on the files that the command line's are tested on.
+import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { expect, test } from "@playwright/test";
+import { captionsAsMarkdown } from "../src/documents/captions.ts";
+import { layOut } from "../src/documents/layout.ts";
+import { valuesAsMarkdown } from "../src/documents/values.ts";
+import { readWord } from "../src/documents/word/read.ts";
+
+const SHARED = new URL("../../../convert/tests/shared/", import.meta.url);
+const ZIP = `
+import io, pathlib, sys, zipfile
+out = io.BytesIO()
+with zipfile.ZipFile(out, "w") as archive:
+    for path in pathlib.Path().rglob("*"):
+        archive.write(path)
+sys.stdout.buffer.write(out.getvalue())`;
+
+const shared = (name: string) => readFileSync(new URL(name, SHARED), "utf8");
+
+test("a Word file, captions and values give the command line's text", async () => {
+    const archive = execFileSync("python3", ["-c", ZIP], { cwd: new URL("terms.docx", SHARED) });
+    const word = await readWord(new Uint8Array(archive).buffer);
+    expect(word.text).toBe(shared("terms.docx.txt"));
+    expect(word.warnings.join()).toContain("in 3 places");
+    for (const name of ["teams.vtt", "zoom.vtt"]) expect(captionsAsMarkdown(shared(name))).toBe(shared(`${name}.txt`));
+    expect(valuesAsMarkdown(shared("rates.csv"))).toBe(shared("rates.csv.txt"));
+});
+
+test("a PDF's page keeps its empty cells, its columns of prose and its direction", () => {
+    const at = (x: number, y: number, text: string) => ({ text, x, y, width: 5 * text.length, size: 10 });
+    const table = layOut([at(0, 20, "Junior"), at(100, 20, "20"), at(0, 0, "Grade"), at(50, 0, "Car"), at(100, 0, "Phone")]);
+    expect(table.text).toBe("Grade     Car       Phone\nJunior              20");
+    const column = (x: number, side: string) => [0, 1, 2].map((line) => at(x, 12 * line, `the ${side} column has line ${line}`));
+    const prose = layOut([...column(0, "left"), ...column(300, "right")]);
+    expect(prose.isProse && prose.text).toContain("left column has line 2\nthe right column has line 0");
+    expect(layOut([at(0, 0, "ימים"), at(25, 0, "28"), at(40, 0, "חופשה")]).text).toBe("חופשה 28 ימים");
+});
