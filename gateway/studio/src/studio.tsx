@@ -142,10 +142,7 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
     const recent = useLoad(loadProjects, revision).data ?? [];
     const isUnread = ({ name }: { name: string }) =>
         !name.includes("*") && !projects?.some((own) => isSame(own.name, name));
-    const named = [
-        ...(projects ?? []),
-        ...managed.filter((entry) => entry.access === "restricted" && isUnread(entry)),
-    ];
+    const named = [...(projects ?? []), ...managed.filter((entry) => entry.access === "restricted" && isUnread(entry))];
     // A finished project is still found by its name, so that it can be read and resumed.
     const listed = named.filter(({ finished }) => !finished);
     const all = distinct([...recent, ...named.map(({ name }) => name), me?.personal_project ?? ""]);

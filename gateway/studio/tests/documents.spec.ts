@@ -109,7 +109,11 @@ test("a member drops a file, and a reader learns where another is maintained", a
     await expect(page.getByRole("button", { name: /^(Add|Actions)/ })).toHaveCount(0);
 });
 
-test("an upload has its date, and text in the place of an erased row waits for an administrator", async ({ page, dev, tenant }) => {
+test("an upload has its date, and text in the place of an erased row waits for an administrator", async ({
+    page,
+    dev,
+    tenant,
+}) => {
     const hana = await createKey(dev, tenant, ["graph:read", "graph:write", "admin:read", "admin:write"], "Hana");
     const contacts = (row: string) => file("Contacts.md", `| Lead | Phone |\n|---|---|\n${row}\n| Priya Rao | 222 |\n`);
     await signIn(page, hana, `#project=${project}`);

@@ -217,8 +217,8 @@ test("a lead sets up a team and does the daily jobs", async ({ page, otherDevice
         await test.step("keep a renamed repository's memory", async () => {
             await openPage(page, "charts");
             await button(page, "Settings").click();
-await dialog.getByRole("textbox", { name: "Name" }).fill("git@git.example:acme/atlas.git");
-await button(dialog, "Save").click();
+            await dialog.getByRole("textbox", { name: "Name" }).fill("git@git.example:acme/atlas.git");
+            await button(dialog, "Save").click();
             await expect(dialog).toBeHidden();
             expect(JSON.stringify(await ben.call("GET", "/api/page?project=git.example/acme/atlas"))).toContain(
                 "fathoms",

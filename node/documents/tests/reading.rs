@@ -124,6 +124,23 @@ fn a_converters_html_table_becomes_rows() {
 }
 
 #[test]
+fn a_table_in_markdown_keeps_its_merged_cells_and_strikes_across_a_blank_line() {
+    let table = "<table><caption>Rates</caption>\n<tr><th>Region<th>City<th>Hotel</tr>\n\n\
+        <tr><td rowspan=\"2\">North</td><td>Oslo</td><td><s>120</s>150</td></tr>\n\n\
+        <tr><td colspan='2'><span style=\"text-decoration: line-through\"><span>Closed</span></span></td></tr>\n</table>\n\nAsk early.";
+    let expected = "a.md\nRates\n\n| Region | City | Hotel |\n|---|---|---|\n| North | Oslo | ~~120~~150 |\n\
+        | North | ~~Closed~~ | ~~Closed~~ |\n\nAsk early.";
+    assert_eq!(sections("a.md", table), [expected]);
+}
+
+#[test]
+fn a_section_of_a_pdf_names_its_page_and_keeps_its_columns() {
+    let text = "Ask early.\n\u{c}\u{c}         Car   Phone\nJunior         20\n\u{c}";
+    let expected = ["a.pdf › Page 1\nAsk early.", "a.pdf › Page 3\n         Car   Phone\nJunior         20"];
+    assert_eq!(sections("a.pdf", text), expected);
+}
+
+#[test]
 fn what_a_word_file_shows_below_its_title_is_text() {
     let converted = "---\ntitle: Leave\nsubtitle: For all sites\nabstract: |\n  Ask early.\n---\n\nWe have 25 days.";
     let expected = "a.docx › Leave\nFor all sites\n\nAsk early.\n\nWe have 25 days.";

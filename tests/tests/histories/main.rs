@@ -22,6 +22,21 @@ use crate::operations::OPERATIONS;
 /// Failures of one run that are shrunk. Each takes up to a minute.
 const SHRUNK_MAX: usize = 3;
 
+/// Operations that need so much beforehand that a short run of seeds may lack them.
+const RARE: [&str; 2] = [
+    "1 restrict by=Ana pattern restricted Ben
+     2 store by=Ana in=acme/api fact shared
+     3 restrict by=Ana in=acme/api project restricted Ben
+     4 add_member pattern Bot
+     5 inherit
+     6 remove_member pattern Ben",
+    "1 add_page by=Ana in=shop
+     2 store by=Ben in=depot fact shared
+     3 release by=Ana of=1a
+     4 join_projects
+     5 delete by=Ben of=2a",
+];
+
 fn setting(name: &str) -> Option<String> {
     env::var(name).ok().filter(|value| !value.is_empty())
 }
@@ -31,6 +46,14 @@ fn run(seeds: RangeInclusive<u64>) -> Result<()> {
     let shrunk_max = setting("HISTORY_SHRINK").map_or(Ok(SHRUNK_MAX), |count| count.parse())?;
     let mut unused = BTreeSet::from_iter(OPERATIONS.iter().map(|operation| operation.name));
     let mut failed = 0;
+    for history in RARE {
+        let run = explore::replay(1, &step::parse(history)?)?;
+        unused.retain(|name| !run.done.contains_key(name));
+        for failure in &run.failures {
+            failed += 1;
+            println!("FAILED: {}", failure.describe(1));
+        }
+    }
     for seed in seeds {
         let run = explore::explore(seed).with_context(|| format!("seed {seed}"))?;
         let sites = run.sites();

@@ -13,14 +13,18 @@ export function MoveNote({ memory, onClose }: { memory: FullMemory; onClose: () 
     const [target, setTarget] = useState("");
     const options = new Map([["", "Choose a project"]]);
     for (const { name, may_write, finished } of projects) {
-if (may_write && !finished && keyOf(name) !== keyOf(memory.project ?? "")) options.set(name, projectName(name));
+        if (may_write && !finished && keyOf(name) !== keyOf(memory.project ?? "")) options.set(name, projectName(name));
     }
     if (memory.project) options.set(EVERYWHERE, "Everybody, in every project");
     const move = async () => {
         if (!target) throw new Error("Choose a project.");
         await request("POST", `${memoryPath(memory.id)}/scope`, { body: { project: target } });
         onClose();
-        changed(target === EVERYWHERE ? "Everybody’s agents now read the note." : `Moved the note to ${projectName(target)}.`);
+        changed(
+            target === EVERYWHERE
+                ? "Everybody’s agents now read the note."
+                : `Moved the note to ${projectName(target)}.`,
+        );
     };
     return (
         <FormDialog title="Move this note" submit="Move" onSubmit={move} onClose={onClose}>

@@ -89,8 +89,8 @@ export function Documents({ preview }: { preview?: Preview }) {
                             )}
                             {mayAdd ? (
                                 <p class="muted">
-                                    Drop Word, PDF, CSV, .vtt, Markdown or text files here. A file replaces the upload that has its
-                                    name.
+                                    Drop Word, PDF, CSV, .vtt, Markdown or text files here. A file replaces the upload
+                                    that has its name.
                                 </p>
                             ) : (
                                 !all.length && <p class="muted">There are no documents yet.</p>

@@ -112,12 +112,23 @@ export function useUploads(onReplaced?: (path: string) => void): Uploads {
                             <span>
                                 <strong>{name}</strong>: {text}
                             </span>
-                            {waiting && <button type="button" onClick={() => setReviewed(waiting)}>Show held text</button>}
+                            {waiting && (
+                                <button type="button" onClick={() => setReviewed(waiting)}>
+                                    Show held text
+                                </button>
+                            )}
                         </li>
                     ))}
                 </ul>
             )}
-            {reviewed && <ReleaseHeld name={reviewed.file.name} held={reviewed.held} onRelease={() => release(reviewed)} onClose={() => setReviewed(undefined)} />}
+            {reviewed && (
+                <ReleaseHeld
+                    name={reviewed.file.name}
+                    held={reviewed.held}
+                    onRelease={() => release(reviewed)}
+                    onClose={() => setReviewed(undefined)}
+                />
+            )}
         </>
     );
     return { send, choose, view };

@@ -5,7 +5,16 @@ import { asLine, escaped } from "./markdown.ts";
 const PARAGRAPH_LENGTH = 500;
 /** Zoom writes a name and a colon before the words. */
 const NAMED = /^(.{1,80}?): (.*)$/;
-const ENTITIES: Record<string, string> = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'", nbsp: " ", lrm: "", rlm: "" };
+const ENTITIES: Record<string, string> = {
+    amp: "&",
+    lt: "<",
+    gt: ">",
+    quot: '"',
+    apos: "'",
+    nbsp: " ",
+    lrm: "",
+    rlm: "",
+};
 
 interface Cue {
     speaker: string;
@@ -13,11 +22,13 @@ interface Cue {
 }
 
 function plain(written: string): string {
-    const text = written.replace(/<[a-z\d/][^<>]*>/gi, "").replace(/&(#x?)?(\w+);/g, (whole, prefix?: string, name?: string) => {
-        if (!prefix) return ENTITIES[name ?? ""] ?? whole;
-        const code = parseInt(name ?? "", prefix === "#" ? 10 : 16);
-        return code >= 32 && code <= 0x10ffff ? String.fromCodePoint(code) : whole;
-    });
+    const text = written
+        .replace(/<[a-z\d/][^<>]*>/gi, "")
+        .replace(/&(#x?)?(\w+);/g, (whole, prefix?: string, name?: string) => {
+            if (!prefix) return ENTITIES[name ?? ""] ?? whole;
+            const code = parseInt(name ?? "", prefix === "#" ? 10 : 16);
+            return code >= 32 && code <= 0x10ffff ? String.fromCodePoint(code) : whole;
+        });
     return text.replace(/\s+/g, " ").trim();
 }
 

@@ -63,7 +63,11 @@ export function layOut(pieces: Piece[]): { text: string; isProse: boolean } {
     const lines = linesOf(pieces.toSorted((a, b) => a.y - b.y)).map(cellsOf);
     const runsOfProse = lines.map((cells) => cells.filter(({ text }) => text.split(" ").length >= PROSE_WORDS_MIN));
     if (runsOfProse.filter((runs) => runs.length > 1).length >= PROSE_LINES_MIN) {
-        const drawn = linesOf(pieces).map((line) => cellsOf(line).map(({ text }) => text).join(" "));
+        const drawn = linesOf(pieces).map((line) =>
+            cellsOf(line)
+                .map(({ text }) => text)
+                .join(" "),
+        );
         return { text: drawn.join("\n"), isProse: true };
     }
     // Cells that start at the same place get the same column, which is far enough right for every line.

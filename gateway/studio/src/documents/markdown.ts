@@ -33,7 +33,9 @@ function withoutIdleColumns(rows: Cell[][]): Cell[][] {
 
 /** Whether the second row divides a merged cell of the first, as "Low" and "High" do below "Price". */
 function divides(header: Cell[], next: Cell[]): boolean {
-    const isDivided = next.some((cell, at) => at > 0 && header[at] === header[at - 1] && cell !== next[at - 1] && cell.text);
+    const isDivided = next.some(
+        (cell, at) => at > 0 && header[at] === header[at - 1] && cell !== next[at - 1] && cell.text,
+    );
     const hasCorner = header[0] === next[0] || !header[0]?.text || !next[0]?.text;
     return isDivided && (hasCorner || !hasDigits(next));
 }
@@ -60,9 +62,19 @@ export function table(grid: Cell[][]): string {
     rows = withoutIdleColumns(rows);
     while (rows[0] && rows[1] && rows.length > 2 && divides(rows[0], rows[1])) {
         const [upper = [], lower = []] = rows;
-        const joined = lower.map((cell, at) => ({ text: filled([upper[at] ?? cell, cell]).map(({ text }) => text).join(": ") }));
+        const joined = lower.map((cell, at) => ({
+            text: filled([upper[at] ?? cell, cell])
+                .map(({ text }) => text)
+                .join(": "),
+        }));
         rows.splice(0, 2, joined);
     }
-    if (rows[0]) paragraphs.push(rows.map(line).toSpliced(1, 0, `${"|---".repeat(rows[0].length)}|`).join("\n"));
+    if (rows[0])
+        paragraphs.push(
+            rows
+                .map(line)
+                .toSpliced(1, 0, `${"|---".repeat(rows[0].length)}|`)
+                .join("\n"),
+        );
     return paragraphs.join("\n\n");
 }

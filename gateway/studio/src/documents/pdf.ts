@@ -82,7 +82,8 @@ async function textOf(data: ArrayBuffer): Promise<Text> {
     if (wanted.has("cMapUrl")) throw new Unsupported();
     const warnings = [];
     if (blank.length) warnings.push(`It has no text on ${named(blank)}, which may be scanned or blank.`);
-    if (prose.length) warnings.push(`It was read as columns of prose on ${named(prose)}, where a table loses its columns.`);
+    if (prose.length)
+        warnings.push(`It was read as columns of prose on ${named(prose)}, where a table loses its columns.`);
     return { text, warnings };
 }
 

@@ -46,7 +46,8 @@ function decode(bytes: Uint8Array): Text {
         const text = new TextDecoder("windows-1252").decode(bytes);
         // In Western languages, a letter beyond ASCII seldom follows another. In other scripts and in UTF-8, most do.
         const runs = text.match(/[^\0-\x7f]+/g) ?? [];
-        const isWestern = runs.every((run) => run.length < 4) && 2 * runs.filter((run) => run.length > 1).length <= runs.length + 1;
+        const isWestern =
+            runs.every((run) => run.length < 4) && 2 * runs.filter((run) => run.length > 1).length <= runs.length + 1;
         if (charset !== "utf-8" || !isWestern || /[\x80-\x9f]/.test(text))
             throw new Error("It is not in UTF-8, and its charset is uncertain. Save it as UTF-8.");
         return { text, warnings: ["It was read as Windows-1252. Save it as UTF-8 if its letters are wrong."] };
@@ -81,7 +82,9 @@ export async function readFile(file: File): Promise<Text> {
     const extension = extensionOf(file);
     const converter = CONVERTERS.get(extension);
     if (OTHER_FILES.includes(extension)) {
-        throw new Error("The command line reads this kind of file: waggle import --documents --project PROJECT --source NAME FILE");
+        throw new Error(
+            "The command line reads this kind of file: waggle import --documents --project PROJECT --source NAME FILE",
+        );
     }
     if (!READERS.has(extension) && !TEXT_FILES.includes(extension)) {
         throw new Error("Studio reads Word (.docx), PDF, CSV, .vtt, Markdown and text files. Save it as one of those.");

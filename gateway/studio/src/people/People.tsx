@@ -73,7 +73,9 @@ export function People({
                         ))}
                     </select>
                     {team && (
-                        <button type="button" class="primary" onClick={() => setChange({ kind: "new" })}>Invite</button>
+                        <button type="button" class="primary" onClick={() => setChange({ kind: "new" })}>
+                            Invite
+                        </button>
                     )}
                     {canManage && (
                         <button

@@ -42,8 +42,7 @@ export function AddLine({ project, draft = "", isNote, onClose }: Props) {
         const stored = await store();
         if (stored.nearest) setNearest(stored.nearest);
         else onClose();
-        const isMoved =
-            PERSONAL.test(stored.project ?? "") && !PERSONAL.test(project);
+        const isMoved = PERSONAL.test(stored.project ?? "") && !PERSONAL.test(project);
         if (isMoved) changed("This project is not shared, so that went to your personal memory.");
         else changed(isNote ? "Note added." : "Line added.");
     };

@@ -62,7 +62,9 @@ export function Project({ route, managed }: { route: Route; managed: ManagedProj
                         <div class="row">
                             <SearchBox query="" page="search" />
                             {(team ? isShared(project) : readable && readable.access !== "open") && (
-                                <button type="button" onClick={() => setEditing(true)}>{team ? "Settings" : "Members"}</button>
+                                <button type="button" onClick={() => setEditing(true)}>
+                                    {team ? "Settings" : "Members"}
+                                </button>
                             )}
                         </div>
                     </div>

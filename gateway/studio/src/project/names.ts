@@ -70,7 +70,8 @@ export function useMayAdd(): (project?: string) => boolean {
 }
 
 export function readersOf(project: string, access?: string, isFinished = false): string {
-    if (isFinished) return `This project is finished and takes no new text. ${access === "restricted" ? "Its members" : "Everybody"} can still read it.`;
+    if (isFinished)
+        return `This project is finished and takes no new text. ${access === "restricted" ? "Its members" : "Everybody"} can still read it.`;
     if (isPersonal(project)) return "Only you and your assistants can read this.";
     if (isEndUser(project)) return "An application keeps this about one of its end users. No coding agent reads it.";
     if (project === EVERYWHERE) return "Everybody’s agents read this, in every project.";

@@ -34,7 +34,15 @@ export function EndProject({ name, step, onClose }: { name: string; step: Step; 
     return (
         <FormDialog title={`${step} ${projectName(name)}?`} submit={step} onSubmit={save} onClose={onClose}>
             <p>{text}</p>
-            <Await value={planned}>{(edited) => consequencesOf(edited).map((told) => <p key={told} class="notice">{told}</p>)}</Await>
+            <Await value={planned}>
+                {(edited) =>
+                    consequencesOf(edited).map((told) => (
+                        <p key={told} class="notice">
+                            {told}
+                        </p>
+                    ))
+                }
+            </Await>
         </FormDialog>
     );
 }

@@ -14,7 +14,16 @@ import { useWorkspace } from "../workspace.ts";
 import { AccessFields, type Option } from "./AccessFields.tsx";
 import { loadTeam, repositoryName } from "./api.ts";
 import { EndProject, type Step } from "./EndProject.tsx";
-import { consequencesOf, editProjects, groupId, loadManaged, toChange, type Access, type ProjectChange, type Sharing } from "./projects.ts";
+import {
+    consequencesOf,
+    editProjects,
+    groupId,
+    loadManaged,
+    toChange,
+    type Access,
+    type ProjectChange,
+    type Sharing,
+} from "./projects.ts";
 
 async function load(name?: string) {
     const [project] = name ? await loadManaged(name) : [];
@@ -75,7 +84,8 @@ function Form({ title, project, people, list, onClose }: Props) {
         const isUnchanged = sharing.access === before.access && (wasOpen || sharing.members.join() === members.join());
         // A new project below another would otherwise gain whoever is added to that one.
         if (!isUnchanged) changes.push(toChange(name, sharing, project && members));
-        if (project?.suspended && !project.members_of && sharing.access !== "open") changes.push({ action: "confirm", name });
+        if (project?.suspended && !project.members_of && sharing.access !== "open")
+            changes.push({ action: "confirm", name });
         if (description !== (project?.description ?? "")) changes.push({ action: "describe", name, description });
         if (project && newName !== shown) changes.push({ action: "rename", name, new_name: newName });
         return changes;
@@ -109,7 +119,15 @@ function Form({ title, project, people, list, onClose }: Props) {
     const verb = project ? "Save" : "Create";
     return (
         <FormDialog title={title} submit={warned.length ? `${verb} anyway` : verb} onSubmit={save} onClose={onClose}>
-            <TextField label="Name" placeholder="sales" hint={project && "After a rename, earlier names keep working."} value={typed} onChange={setName} required autofocus={!project} />
+            <TextField
+                label="Name"
+                placeholder="sales"
+                hint={project && "After a rename, earlier names keep working."}
+                value={typed}
+                onChange={setName}
+                required
+                autofocus={!project}
+            />
             <TextField
                 label="Description"
                 hint="Tells assistants what belongs here."
@@ -117,16 +135,27 @@ function Form({ title, project, people, list, onClose }: Props) {
                 onChange={setDescription}
             />
             {project?.members_of && (
-                <p class="notice">It has the members of “{project.members_of}”, and gets whoever is added there.</p> )}
-            {project?.inherits_from && <p class="notice">Whoever is added to “{project.inherits_from}” is added here too.</p>}
-            {project?.decided_by && <p class="notice">The site {project.decided_by} decides about this project. Your changes hold only at this site.</p>}
+                <p class="notice">It has the members of “{project.members_of}”, and gets whoever is added there.</p>
+            )}
+            {project?.inherits_from && (
+                <p class="notice">Whoever is added to “{project.inherits_from}” is added here too.</p>
+            )}
+            {project?.decided_by && (
+                <p class="notice">
+                    The site {project.decided_by} decides about this project. Your changes hold only at this site.
+                </p>
+            )}
             {project?.suspended && (
                 <p class="notice">These members come from a backup, and have no access until you save.</p>
             )}
             <AccessFields value={sharing} candidates={candidatesOf(people, project)} onChange={change} />
             {project && (
                 <div class="row">
-                    {steps.map((one) => <button key={one} type="button" onClick={() => setStep(one)}>{one} project</button>)}
+                    {steps.map((one) => (
+                        <button key={one} type="button" onClick={() => setStep(one)}>
+                            {one} project
+                        </button>
+                    ))}
                 </div>
             )}
             {warned.length > 0 && (

@@ -11,4 +11,3 @@ export function RepositoriesField(props: { value: string; onChange: (value: stri
         />
     );
 }
-

@@ -35,7 +35,9 @@ export type ProjectChange = { action: string; name: string } & Record<string, un
 
 /** Makes all changes or none. A dry run comes first, and its consequences are what the administrator confirms. */
 export const editProjects = (changes: ProjectChange[], dry_run = false) =>
-    request<Schemas["EditedProjects"]>("POST", "api/admin/projects", { body: { changes, create: true, confirm: true, dry_run } });
+    request<Schemas["EditedProjects"]>("POST", "api/admin/projects", {
+        body: { changes, create: true, confirm: true, dry_run },
+    });
 
 /** Has only the difference from `before`, so that another administrator's change survives. A new project has no `before`. */
 export function toChange(name: string, { access, members }: Sharing, before?: string[]): ProjectChange {
@@ -47,7 +49,8 @@ export function toChange(name: string, { access, members }: Sharing, before?: st
     return { action: "members", name, add, remove, everybody_reads };
 }
 
-export const share = (name: string, sharing: Sharing, before: string[]) => editProjects([toChange(name, sharing, before)]);
+export const share = (name: string, sharing: Sharing, before: string[]) =>
+    editProjects([toChange(name, sharing, before)]);
 
 /** What an administrator must know before a change. */
 export function consequencesOf(edited: Schemas["EditedProjects"]): string[] {

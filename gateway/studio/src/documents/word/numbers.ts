@@ -2,7 +2,21 @@
 import { descendants, elementsIn, find, type Styles, valueOf } from "./xml.ts";
 
 const LEVELS = 9;
-const ROMAN = Object.entries({ m: 1000, cm: 900, d: 500, cd: 400, c: 100, xc: 90, l: 50, xl: 40, x: 10, ix: 9, v: 5, iv: 4, i: 1 });
+const ROMAN = Object.entries({
+    m: 1000,
+    cm: 900,
+    d: 500,
+    cd: 400,
+    c: 100,
+    xc: 90,
+    l: 50,
+    xl: 40,
+    x: 10,
+    ix: 9,
+    v: 5,
+    iv: 4,
+    i: 1,
+});
 
 function written(count: number, format = ""): string {
     if (format === "decimalZero") return String(count).padStart(2, "0");

@@ -71,7 +71,10 @@ function list(node: Node, outer = ""): string[] {
 
 function block(node: Node): string {
     const level = Number(/^h(\d)$/.exec(node.nodeName)?.[1]);
-    if (level) return `${"#".repeat(level)} ${linesOf([node]).join(" ").replace(/(?<!\\)\*/g, "")}`;
+    if (level)
+        return `${"#".repeat(level)} ${linesOf([node])
+            .join(" ")
+            .replace(/(?<!\\)\*/g, "")}`;
     if (isList(node)) return list(node).join("\n");
     if (node.nodeName === "table") return table(grid(node));
     return linesOf([node]).map(asLine).join("\n");
@@ -86,5 +89,10 @@ export async function readWord(bytes: ArrayBuffer): Promise<Text> {
     const { value } = await mammoth.convertToHtml(input, { convertImage, styleMap, includeEmbeddedStyleMap: false });
     const body = new DOMParser().parseFromString(`<body>${value}</body>`, "text/xml").documentElement;
     const text = `${childrenOf(body).map(block).filter(Boolean).join("\n\n")}\n`;
-    return { text, warnings: hidden ? [`Hidden text and comments were left out, in ${hidden} ${hidden > 1 ? "places" : "place"}.`] : [] };
+    return {
+        text,
+        warnings: hidden
+            ? [`Hidden text and comments were left out, in ${hidden} ${hidden > 1 ? "places" : "place"}.`]
+            : [],
+    };
 }

@@ -2,7 +2,19 @@
 import { DOMParser, XMLSerializer } from "@xmldom/xmldom";
 import JSZip from "jszip";
 import { Numbers } from "./numbers.ts";
-import { ancestor, create, createRun, descendants, elementsIn, find, isOn, remove, Styles, valueOf, wordsOf } from "./xml.ts";
+import {
+    ancestor,
+    create,
+    createRun,
+    descendants,
+    elementsIn,
+    find,
+    isOn,
+    remove,
+    Styles,
+    valueOf,
+    wordsOf,
+} from "./xml.ts";
 
 const SHIFTED: Record<string, string> = { superscript: "⁰¹²³⁴⁵⁶⁷⁸⁹⁺⁻⁻⁼", subscript: "₀₁₂₃₄₅₆₇₈₉₊₋₋₌" };
 /** These fonts draw ticks and boxes in the place of letters. mammoth knows their other signs. */
@@ -37,7 +49,8 @@ function repairRun(run: Element, styles: Styles): boolean {
         let text;
         if (child.localName === "t") text = Array.from(child.textContent, shown).join("");
         if (child.localName === "noBreakHyphen") text = "-";
-        if (child.localName === "sym") text = signOf(valueOf(child, "font"), parseInt(valueOf(child, "char") ?? "", 16));
+        if (child.localName === "sym")
+            text = signOf(valueOf(child, "font"), parseInt(valueOf(child, "char") ?? "", 16));
         if (child.localName === "ruby") text = wordsOf(find(child, "rubyBase") ?? child);
         if (text !== undefined) run.replaceChild(create(run, "t", text), child);
     }
@@ -99,13 +112,20 @@ export async function repair(bytes: ArrayBuffer): Promise<Repaired> {
     const archive = await JSZip.loadAsync(bytes);
     const read = async (name: string) => {
         const text = await archive.file(name)?.async("string");
-        return text ? new DOMParser().parseFromString(text.replace(/^\ufeff/, ""), "text/xml").documentElement : undefined;
+        return text
+            ? new DOMParser().parseFromString(text.replace(/^\ufeff/, ""), "text/xml").documentElement
+            : undefined;
     };
     const links = async (folder: string, file: string) =>
         elementsIn(await read(`${folder}_rels/${file}.rels`)).map((link) => ({
             id: valueOf(link, "Id"),
             kind: valueOf(link, "Type")?.split("/").at(-1),
-            part: decodeURI(new URL(valueOf(link, "TargetMode") ? "" : (valueOf(link, "Target") ?? ""), `file:///${folder}`).pathname.slice(1)),
+            part: decodeURI(
+                new URL(
+                    valueOf(link, "TargetMode") ? "" : (valueOf(link, "Target") ?? ""),
+                    `file:///${folder}`,
+                ).pathname.slice(1),
+            ),
         }));
     const main = (await links("", "")).find(({ kind }) => kind === "officeDocument")?.part ?? "word/document.xml";
     const folder = main.replace(/[^/]*$/, "");
@@ -131,7 +151,10 @@ export async function repair(bytes: ArrayBuffer): Promise<Repaired> {
         const lines = new Set<string>();
         for (const label of ["header", "footer"]) {
             for (const reference of descendants(root, `${label}Reference`)) {
-                const isPrinted: Record<string, boolean> = { first: isOn(find(reference.parentNode ?? root, "titlePg")), even: hasEvenPages };
+                const isPrinted: Record<string, boolean> = {
+                    first: isOn(find(reference.parentNode ?? root, "titlePg")),
+                    even: hasEvenPages,
+                };
                 const part = await read(related.find(({ id }) => id === valueOf(reference, "id"))?.part ?? "");
                 if (!part || isPrinted[valueOf(reference, "type") ?? ""] === false) continue;
                 hidden += repairPart(part, styles);
@@ -140,7 +163,8 @@ export async function repair(bytes: ArrayBuffer): Promise<Repaired> {
             }
         }
         const body = find(root, "body");
-        for (const line of [...lines].toReversed()) body?.insertBefore(create(body, "p", createRun(body, line)), body.firstChild);
+        for (const line of [...lines].toReversed())
+            body?.insertBefore(create(body, "p", createRun(body, line)), body.firstChild);
         archive.file(name, new XMLSerializer().serializeToString(root));
     }
     return { file: await archive.generateAsync({ type: "arraybuffer" }), hidden };

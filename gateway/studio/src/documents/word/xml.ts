@@ -48,7 +48,11 @@ export class Styles {
     private readonly byId: Map<string | undefined, Element>;
 
     constructor(part: Element | undefined) {
-        this.byId = new Map(elementsIn(part).filter((style) => valueOf(style, "styleId")).map((style) => [valueOf(style, "styleId"), style]));
+        this.byId = new Map(
+            elementsIn(part)
+                .filter((style) => valueOf(style, "styleId"))
+                .map((style) => [valueOf(style, "styleId"), style]),
+        );
     }
 
     /** The property of the style that `reference` names, or of the nearest one on which that is based. */
