@@ -123,7 +123,7 @@ bounds! {
     /// Memories in a query response.
     Count NODES_MAX = 200, costs "reads of that many rows";
     /// Turns that a replay adds on each side of a turn.
-    Count AROUND_MAX = 10, costs "reads of twice that many turns";
+    Count AROUND_MAX = 100, costs "reads of twice that many turns";
     /// Entries of a list.
     Count LIST_MAX = 200, costs "reads of that many rows";
     /// Graph traversal depth.

@@ -50,6 +50,18 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
     })
 }
 
+/// The value of `embedding.model` for what `--model` names, which is pulled if it must be. Blocks.
+pub(crate) fn installed_name(
+    embedding: &waggle_config::checked::embedding::EmbeddingConfig,
+    source: &str,
+) -> Result<String> {
+    if !embedding.url.is_empty() || embedding.is_builtin() {
+        return Ok(embedding.model.clone());
+    }
+    ensure(embedding.models_dir.as_deref(), source)?;
+    name_of(source)
+}
+
 /// Pulls a model unless it is installed. Blocks; must be called outside a runtime.
 pub(crate) fn ensure(models_dir: Option<&Path>, source: &str) -> Result<()> {
     let folder = ModelFolder::locate(models_dir)?;

@@ -67,6 +67,9 @@ pub(crate) struct Args {
     /// this program.
     #[arg(long, value_name = "DIR")]
     downloads: Option<PathBuf>,
+    /// Embed with this model instead of the built-in one, pulling it if needed. Stored text is re-embedded in the background.
+    #[arg(long, value_name = "MODEL")]
+    model: Option<String>,
     /// The team's tenant.
     #[arg(long, value_name = "ID", default_value = "team")]
     tenant_id: TenantId,

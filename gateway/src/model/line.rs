@@ -47,9 +47,15 @@ impl Lines<'_> {
         if hit.imported > 0 {
             let what = match attributes.is_document() {
                 true => "Sections of documents that were imported or changed",
-                false => "Earlier memories that were imported",
+                false => "Notes that were added or changed",
             };
-            let text = format!("{what}: {}, such as {}", hit.imported, memory.label);
+            let mut text = format!("{what}: {}, such as {}", hit.imported, memory.label);
+            if let Some(since) = hit.folded_since {
+                let writer = self.names.other(&memory.editor).unwrap_or_else(|| "me".to_owned());
+                let project = memory.scope.as_ref().map_or("", |scope| &scope.project);
+                let arguments = serde_json::json!({"by": writer, "since": time(since), "project": project});
+                text += &format!(". To list them: {arguments}");
+            }
             return line(&memory.id, memory.updated_at, &marks, &text);
         }
         let quotes_assistant = wording.written_as == TAG && attributes.is_only_assistants();
@@ -120,6 +126,9 @@ impl Lines<'_> {
         let by_user = hit.role == u32::from(Role::User.number());
         let mut marks = self.origin(&hit.origin_site, &hit.origin_site, &Wording::of_turn(hit));
         marks.extend(self.scope_marks(hit.scope.as_ref(), false));
+        if let Some(scope) = hit.scope.as_ref().filter(|_| hit.names_group) {
+            marks.push(format!("{IN_FOLDER}{}", as_folder_mark(&scope.session_id)));
+        }
         let flags = [
             (!by_user, role(hit.role)),
             (hit.superseded, "outdated"),

@@ -80,6 +80,8 @@ pub(super) static QUERY_GRAPH: AgentTool = AgentTool {
         "queries",
         "order",
         "since",
+        "in",
+        "by",
         "project",
         "token_budget",
         "as_of",

@@ -26,7 +26,7 @@ pub(super) struct MemoryReplay {
     verbose: bool,
     /// Whole turns
     full: bool,
-    /// Turns or sections before and after, up to 10
+    /// Turns or sections before and after, up to 100
     #[schemars(extend("x-hidden" = true))]
     around: Option<Int<0, AROUND_MAX>>,
     #[schemars(extend("x-hidden" = true))]
@@ -259,7 +259,7 @@ async fn threads(cx: &Context<'_>, found: &wire::ReplayReply, budget: usize) -> 
     Ok(cx.send_read(request).await?.threads)
 }
 
-/// The turns in the order said, after the memory unless one of them has its words. Neighbours yield to the budget first.
+/// The turns in the order said, after the memory unless one of them has its words. The farthest neighbours yield to the budget first.
 async fn lines(cx: &Context<'_>, mut found: wire::ReplayReply, threads: Vec<wire::Thread>) -> Vec<Item> {
     // A thread has no activity, and a neighbour outside it would be an answer without its reaction.
     let is_activity = |entry: &wire::ReplayEntry| entry.role == u32::from(Role::Tool.number());
@@ -269,7 +269,13 @@ async fn lines(cx: &Context<'_>, mut found: wire::ReplayReply, threads: Vec<wire
     found
         .entries
         .retain(|entry| !(entry.text.is_empty() && entry.error.is_empty()));
-    found.entries.sort_by_key(|entry| entry.neighbour);
+    let own = found.entries.iter().filter(|entry| !entry.neighbour);
+    let centres = Vec::from_iter(own.map(|entry| (entry.scope.clone().unwrap_or_default().session_id, entry.turn_index)));
+    found.entries.sort_by_cached_key(|entry| {
+        let session = entry.scope.as_ref().map_or("", |scope| &scope.session_id);
+        let near = centres.iter().filter(|(own, _)| own == session);
+        (entry.neighbour, near.map(|(_, index)| index.abs_diff(entry.turn_index)).min())
+    });
     let memory = found.memory.filter(|memory| {
         memory.state != "current"
             || !found

@@ -39,6 +39,7 @@ pub(super) fn merge(mut replies: Vec<QueryReply>, limit: usize) -> QueryReply {
         interpreted: replies[0].interpreted.clone(),
         explain: replies[0].explain.clone(),
         read_at: replies[0].read_at,
+        is_narrowed: replies.iter().all(|reply| reply.is_narrowed),
         threads: replies[0].threads.clone(),
         weak: replies.iter().all(|reply| reply.weak || reply.ranking.is_empty()),
         more: replies.iter().any(|reply| reply.more),

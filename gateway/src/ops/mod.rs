@@ -80,6 +80,7 @@ mod upload;
 mod usage;
 mod users;
 mod work_of;
+mod writer;
 
 pub(crate) use context::{RawBody, Request};
 pub(crate) use endpoint::Endpoint;

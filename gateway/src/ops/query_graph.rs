@@ -11,6 +11,7 @@ const ECHO_BYTES_MAX: usize = 200;
 const QUERIES_MAX: usize = 5;
 /// The part of an agent's budget that shows what came of the best hit.
 const THREAD_ONE_IN: u32 = 3;
+const HOW_TO_LIST: &str = "`since` without a query lists a period's changes, and `by` names one writer, or me";
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct QueryGraph {
@@ -25,6 +26,13 @@ pub(super) struct QueryGraph {
     /// The period starts then. With a blank query, lists what is new
     #[schemars(extend("x-hidden" = true))]
     since: Option<Time>,
+    /// Only this channel, meeting, folder or page. With a blank query, lists it
+    #[serde(rename = "in")]
+    #[schemars(extend("x-hidden" = true))]
+    place: ScopePart,
+    /// Only this writer's: a name, or me
+    #[schemars(extend("x-hidden" = true))]
+    by: ScopePart,
     #[serde(flatten)]
     scope: Scope,
     max_nodes: Int<1, NODES_MAX, 20>,
@@ -154,7 +162,9 @@ impl Operation for QueryGraph {
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
-        let is_list = !self.node_types.0.is_empty() || !self.tags.0.is_empty() || self.since.is_some();
+        let writer = Box::pin(super::writer::named(cx, &self.by.0)).await?;
+        let is_narrowed = writer.is_some() || !self.place.0.trim().is_empty();
+        let is_list = !self.node_types.0.is_empty() || !self.tags.0.is_empty() || self.since.is_some() || is_narrowed;
         if self.query.0.trim().is_empty() && !is_list {
             return Err(Fault::validation(
                 "query",
@@ -200,6 +210,8 @@ impl Operation for QueryGraph {
                 0
             },
             since: self.since.map(|at| at.0),
+            place: self.place.0,
+            writer,
             lists_news: compact,
             recorded_until: cx.first_page_stamp(),
             shown: cx
@@ -211,8 +223,15 @@ impl Operation for QueryGraph {
         };
         let mut found = ask(cx, &request, &queries).await?;
         NodeType::retain(&self.node_types.0, &mut found);
-        if compact && let Some(listed) = Box::pin(super::work_of::find(cx, &request, &found)).await? {
+        if is_narrowed && !found.is_narrowed {
+            let what = "`in` and `by` work once the cluster's nodes have been upgraded; search without them";
+            return Err(Fault::validation("format_version", what));
+        }
+        let has_period = found.interpreted.as_ref().is_some_and(|read| read.period_from.or(read.period_to).is_some());
+        let mut names_arguments = compact && has_period && !found.is_news && !is_narrowed;
+        if compact && !is_narrowed && let Some(listed) = Box::pin(super::work_of::find(cx, &request, &found)).await? {
             found = listed;
+            names_arguments = true;
         }
         let mut output = Recall {
             query: shorten(&request.query, ECHO_BYTES_MAX).0,
@@ -246,6 +265,7 @@ impl Operation for QueryGraph {
             output.hint.clone()
         };
         let mut notes = [output.warnings.as_slice(), &[hint]].concat();
+        notes.extend(names_arguments.then(|| HOW_TO_LIST.to_owned()));
         let has_default_project =
             !cx.names_project && !cx.scope.project.is_empty() && cx.caller.identity.end_user.is_none();
         if compact && has_default_project && (found.weak || !found.empty_reason.is_empty()) {

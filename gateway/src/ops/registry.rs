@@ -260,7 +260,7 @@ pub(crate) fn apply_alias(name: &str, arguments: &mut Arguments) {
             if let Some(first) = arguments.get("queries").and_then(|all| all.get(0)).cloned() {
                 arguments.entry("query").or_insert(first);
             }
-            if arguments.get("since").is_some_and(|since| !since.is_null()) {
+            if ["since", "in", "by"].iter().any(|name| arguments.get(*name).is_some_and(|value| !value.is_null())) {
                 arguments.entry("query").or_insert("".into());
             }
         }

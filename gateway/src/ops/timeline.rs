@@ -21,6 +21,12 @@ pub(super) struct Timeline {
     /// As `lines`, with deletions. A run of those is one event, and so is a run of changes to documents
     #[schemars(extend("x-rest-only" = true))]
     activity: bool,
+    /// With `activity`, ten or more notes that one writer has changed in one project within a day are one event
+    #[schemars(extend("x-rest-only" = true))]
+    fold: bool,
+    /// With `lines` or `activity`, only the changes with this `author`. They are never folded
+    #[schemars(extend("x-rest-only" = true))]
+    author: ScopePart,
     #[serde(flatten)]
     scope: Scope,
     #[serde(flatten)]
@@ -65,6 +71,8 @@ output! {
         /// With `activity`: the changes of the run that it stands for, and their project.
         count?: u32,
         project?: String,
+        /// With `fold`: the run is one of notes, and began then.
+        folded_since?: Option<String>,
     }
 }
 
@@ -94,6 +102,8 @@ impl Operation for Timeline {
             until: cx.first_page_stamp(),
             lines_only: self.lines || self.activity,
             as_activity: self.activity,
+            folds: self.fold,
+            author: self.author.0,
             by_time_said: self.order == Some(Clock::Said),
         };
         let scope = EventFilter {
@@ -131,6 +141,7 @@ fn item(item: wire::TimelineItem) -> Item {
         successor: item.successor.as_ref().map(Into::into),
         count: item.count,
         project: item.project,
+        folded_since: item.folded_since.map(time),
     };
     Item::named(list!(Events.items), event, &identity)
 }

@@ -123,7 +123,7 @@ async fn notes(
     let mut authors = Vec::new();
     if agent.is_none() {
         // A search must work while the meta shard does not respond.
-        let lookup = super::people::authors_named(cx, |other| name.is_subset(&word_terms(other)));
+        let lookup = super::people::authors_named(cx, |other, _| name.is_subset(&word_terms(other)));
         let Ok(Ok(found)) = tokio::time::timeout(LOOKUP_TIME_MAX, lookup).await else {
             return Ok(Vec::new());
         };

@@ -74,6 +74,8 @@ pub(super) const CALLS: &[(&str, &str, &str, Effect, InHistories)] = &[
     ("POST /api/tools/store_node", "", r#"{"project": "$PROJECT", "label": "Band", "content": "Bands rise", "node_type": "fact", "supersedes": ["$NODE"]}"#, Changes, Step("store")),
     ("POST /api/tools/timeline", "", r#"{"project": "$PROJECT"}"#, Shows, Reader("changes")),
     ("POST /api/tools/query_graph", "", r#"{"project": "$PROJECT", "since": "2 days ago"}"#, Reads, Reader("search")),
+    ("POST /api/tools/query_graph", "", r#"{"project": "$PROJECT", "in": "no such channel"}"#, Reads, Reader("places")),
+    ("POST /api/tools/query_graph", "", r#"{"project": "$PROJECT", "by": "me", "since": "2 days ago"}"#, Reads, Reader("writers")),
     ("POST /api/tools/update_node", "", r#"{"node_id": "$NODE", "content": "Bands rise"}"#, Changes, Step("edit")),
     ("POST /api/tools/search", "", r#"{"query": "salary band"}"#, Shows, Reader("research")),
     ("POST /api/tools/fetch", "", r#"{"id": "turn:$TURN:sales"}"#, Shows, Reader("research")),

@@ -36,6 +36,8 @@ pub(crate) static READERS: &[Reader] = &[
     reader("search", view(ALL_FORMS, &[], MEMORIES), search),
     reader("briefing", view(ALL_FORMS, &[], &[]), briefing),
     reader("changes", view(ALL_FORMS, HISTORY, &[]), changes),
+    reader("places", view(ALL_FORMS, &[], &[]), places),
+    reader("writers", view(ALL_FORMS, HISTORY, &[]), writers),
     reader("replay", view(ALL_FORMS, HISTORY, &[]), replay),
     reader("research", view(ALL_FORMS, HISTORY, &[]), research),
     reader("bundle", view(ALL_FORMS, HISTORY, &[]), bundle),
@@ -117,6 +119,20 @@ fn briefing(history: &History, who: Who) -> Result<String> {
 fn changes(history: &History, who: Who) -> Result<String> {
     let difference = tool(history, who, "graph_diff", json!({"since": "2020-01-01"}))?;
     Ok(difference + &tool(history, who, "timeline", json!({"limit": 200}))?)
+}
+
+fn places(history: &History, who: Who) -> Result<String> {
+    let ask = |place: &str| or_refusal(history.agent(who, "query_graph", json!({"in": place, "token_budget": BUDGET})));
+    Ok(ask("md")? + &ask("nowhere")?)
+}
+
+fn writers(history: &History, who: Who) -> Result<String> {
+    let mut all = String::new();
+    for writer in [crate::model::ANA, "me"] {
+        let arguments = json!({"by": writer, "since": "2020-01-01", "token_budget": BUDGET});
+        all += &or_refusal(history.agent(who, "query_graph", arguments))?;
+    }
+    Ok(all)
 }
 
 /// Asks for the notes that were handled last, whoever may read them.

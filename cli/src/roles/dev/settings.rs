@@ -39,12 +39,8 @@ pub(in crate::roles) fn prepare(flag: Option<&str>) -> Result<Settings> {
     }
     let (raft, recall) = raft_and_recall(&raw)?;
     let mut embedding = recall.embedding().clone();
-    if let Some(source) = flag
-        && embedding.url.is_empty()
-        && !embedding.is_builtin()
-    {
-        model::ensure(embedding.models_dir.as_deref(), source)?;
-        embedding.model = model::name_of(source)?;
+    if let Some(source) = flag {
+        embedding.model = model::installed_name(&embedding, source)?;
     }
     Ok(Settings {
         verify_interval: federation_verify_interval(&raw)?,

@@ -11,6 +11,7 @@ use waggle_config::{GatewayConfig, NodeConfig, checked};
 use waggle_domain::cluster::meta::NodeId;
 
 use super::Args;
+use crate::commands::model;
 use crate::roles::preflight::{self, Process, Started};
 
 pub(super) fn file(dir: &DataDir) -> PathBuf {
@@ -125,6 +126,11 @@ pub(super) fn load(
         if let Some(value) = value {
             overlay(&mut raw, key, flag, &value);
         }
+    }
+    if let Some(source) = &args.model {
+        raw.overlay_flag("embedding.model", "--model", source);
+        let installed = model::installed_name(checked::node(&raw)?.recall().embedding(), source)?;
+        overlay(&mut raw, "embedding.model", "--model", &installed);
     }
     if let Some(address) = default_listen(&raw, &args.url)? {
         overlay(&mut raw, "gateway.listen", "--url", &address);

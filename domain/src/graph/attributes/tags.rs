@@ -179,6 +179,12 @@ pub fn is_of_document(tag: &str) -> bool {
     is_of_place(tag) || key_of(tag) == Some(DOCUMENT)
 }
 
+/// The path of the page that it names.
+#[doc(hidden)]
+pub fn document(tag: &str) -> Option<&str> {
+    extension::parse(tag).filter(|(key, _)| *key == DOCUMENT).map(|(_, path)| path)
+}
+
 /// What a line keeps in another scope: its origin, its categories and its pin.
 pub fn for_copy(stored: &[String]) -> Vec<String> {
     let is_kept = |tag: &&String| is_neutral(tag) && *tag != DEMOTED && key_of(tag) != Some(AUDIENCE);

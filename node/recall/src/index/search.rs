@@ -1,6 +1,7 @@
 //! One search: filter, candidates by keyword and by embedding, and their scores.
 
 use std::cell::RefCell;
+use std::collections::HashSet;
 
 use waggle_domain::base::id::Item;
 use waggle_domain::base::time::Millis;
@@ -8,7 +9,7 @@ use waggle_domain::governance::permissions::Permissions;
 use waggle_language::text::{self, Form, QueryTerms};
 
 use super::external::External;
-use super::filter::Compiled;
+use super::filter::{Compiled, count, keep};
 use super::lanes::{self, Lane};
 use super::query::{Counts, Hit, IndexAnswer, IndexQuery};
 use super::top::Top;
@@ -59,7 +60,7 @@ impl TenantIndex {
 
     /// As [`Self::search`], among the documents that `permissions` allow.
     pub fn search_permitted(&self, query: &IndexQuery<'_>, permissions: Option<&Permissions>) -> IndexAnswer {
-        self.search_with(query, permissions, None)
+        self.search_with(query, permissions, None, None)
     }
 
     /// As [`Self::search_permitted`]. An index that holds its vectors ignores `external`.
@@ -69,7 +70,18 @@ impl TenantIndex {
         permissions: Option<&Permissions>,
         external: External<'_>,
     ) -> IndexAnswer {
-        self.search_with(query, permissions, self.external.then_some(external))
+        self.search_among(query, permissions, external, None)
+    }
+
+    /// As [`Self::search_external`], among some of the items.
+    pub(crate) fn search_among(
+        &self,
+        query: &IndexQuery<'_>,
+        permissions: Option<&Permissions>,
+        external: External<'_>,
+        among: Option<&HashSet<Item>>,
+    ) -> IndexAnswer {
+        self.search_with(query, permissions, self.external.then_some(external), among)
     }
 
     fn search_with(
@@ -77,6 +89,7 @@ impl TenantIndex {
         query: &IndexQuery<'_>,
         permissions: Option<&Permissions>,
         external: Option<External<'_>>,
+        among: Option<&HashSet<Item>>,
     ) -> IndexAnswer {
         self.with_segments(|indexes| {
             let mut scratches: Vec<Scratch> = indexes.iter().map(|_| Scratch::default()).collect();
@@ -85,7 +98,11 @@ impl TenantIndex {
             let mut answer = IndexAnswer::default();
             let marked = indexes.iter().zip(&mut scratches).map(|(index, scratch)| {
                 let filter = Compiled::new(query.filter, &index.names).permitted(permissions, &index.names);
-                let (in_scope, passed) = filter.mark(index, &mut scratch.passes);
+                let (in_scope, mut passed) = filter.mark(index, &mut scratch.passes);
+                if let Some(among) = among {
+                    keep(&mut scratch.passes, |slot| among.contains(&index.columns.item[slot]));
+                    passed = count(&scratch.passes);
+                }
                 answer.awaiting_vectors += index.awaiting_among(&scratch.passes);
                 answer.counts = Counts {
                     documents: answer.counts.documents + if permissions.is_some() { in_scope } else { index.len() },

@@ -157,5 +157,6 @@ fn ask_index(cx: &Context<'_>, text: &str, filter: &Filter, (limit, tuning): (us
         candidates: cx.source.candidates,
     };
     let index = cx.source.index.read();
-    index.search_external(&query, cx.rows.permissions(), external)
+    let among = request.narrowing.as_ref().map(|narrowing| &narrowing.items);
+    index.search_among(&query, cx.rows.permissions(), external, among)
 }

@@ -12,9 +12,11 @@ use super::request::Context;
 use super::result::{Body, Entry, TurnHit};
 use super::thread::Thread;
 use super::{excerpt, exchange};
+use crate::index::TenantIndex;
 
-/// The best hits that get one.
+/// The best hits that get one within the default budget. A larger one is filled with those of further hits.
 pub(super) const SHOWN_MAX: usize = 3;
+const DEFAULT_BYTES: usize = 4 * waggle_config::limits::TOKEN_BUDGET_DEFAULT;
 /// Each takes at most this part of the reply.
 const ONE_IN: usize = 4;
 /// The turns after a hit that are shown. One before it is too.
@@ -37,8 +39,12 @@ pub(super) const fn bytes_max(cx: &Context<'_>) -> usize {
 /// Like threads, discussions know only the present, and no filter by agent.
 pub(super) fn is_shown_for(cx: &Context<'_>, turn: TurnId) -> bool {
     let is_wanted = cx.request.reply_bytes > 0 && cx.request.recorded_by().is_none() && cx.filter.agent_key.is_none();
-    let index = cx.source.index.read();
-    is_wanted && index.coding_turn(turn).is_none() && index.speakers_around(turn) >= SPEAKERS_MIN
+    is_wanted && is_in_group(&cx.source.index.read(), turn)
+}
+
+/// Whether a turn is of a channel or a meeting.
+pub fn is_in_group(index: &TenantIndex, turn: TurnId) -> bool {
+    index.coding_turn(turn).is_none() && index.speakers_around(turn) >= SPEAKERS_MIN
 }
 
 /// The entries have their excerpts already, so that each discussion can take the room that is left at its rank.
@@ -47,7 +53,8 @@ pub(super) fn of_best(cx: &Context<'_>, entries: &[Entry]) -> Vec<Thread> {
     let mut shown = BTreeSet::new();
     let mut room = cx.request.reply_bytes.saturating_sub(RESERVED_BYTES);
     for entry in entries {
-        if threads.len() == SHOWN_MAX || room < OVERHEAD_BYTES + PART_BYTES_MIN {
+        let is_further = threads.len() >= SHOWN_MAX;
+        if (is_further && cx.request.reply_bytes <= DEFAULT_BYTES) || room < OVERHEAD_BYTES + PART_BYTES_MIN {
             break;
         }
         let bytes = match &entry.body {
@@ -55,7 +62,8 @@ pub(super) fn of_best(cx: &Context<'_>, entries: &[Entry]) -> Vec<Thread> {
             Body::Turn(hit, _) if shown.contains(&hit.turn.id) => 0,
             // Its mark is on the entry, which a thread would replace.
             Body::Turn(hit, _) if !entry.possibly_outdated && !hit.superseded && is_shown_for(cx, hit.turn.id) => {
-                let turns = around(cx, hit.turn.id, room.min(bytes_max(cx)), &shown);
+                let own_room = if is_further { DEFAULT_BYTES / ONE_IN } else { bytes_max(cx) };
+                let turns = around(cx, hit.turn.id, room.min(own_room), &shown);
                 let bytes = turns.iter().map(size).sum();
                 shown.extend(turns.iter().map(|one| one.turn.id));
                 threads.push(Thread {

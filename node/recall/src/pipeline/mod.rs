@@ -11,6 +11,8 @@ mod excerpt;
 mod exchange;
 mod later;
 #[doc(hidden)]
+pub mod narrowing;
+#[doc(hidden)]
 pub mod news;
 mod order;
 mod prompt;
@@ -37,12 +39,16 @@ use crate::index::{Candidates, Filter, ListedActivity, TenantIndex};
 use crate::rank::Tuning;
 
 pub use budget::entries_within;
+#[doc(hidden)]
+pub use discussion::is_in_group;
 pub use empty::Empty;
 pub use exchange::was_corrected;
 pub use request::Request;
 pub use result::{Body, Entry, MemoryHit, Recall, TurnHit};
 pub use statement::is_statement;
 pub use thread::Thread;
+#[doc(hidden)]
+pub use weak::is_unknown_script;
 
 use request::Context;
 
@@ -132,6 +138,8 @@ pub fn recall_with_threads(source: Source<'_>, request: &Request) -> (Recall, Ve
     }
     let items = Vec::from_iter(hits.iter().map(|hit| hit.item));
     let (mut entries, more) = select::page(&cx, hits, &outdated);
+    // Links and later statements lead elsewhere. A hit keeps its mark if one of those has outdated it.
+    entries.retain(|entry| request.covers(entry.hit.item));
     let (mut empty, mut closest) = (None, Vec::new());
     if request.first_prompt.is_some() {
         prompt::keep_useful(&cx, &mut entries);
@@ -142,7 +150,9 @@ pub fn recall_with_threads(source: Source<'_>, request: &Request) -> (Recall, Ve
             Item::Turn(id) => cx.turn(*id).is_some(),
         };
         found.answer.counts.removed_closed += usize::from(items.iter().any(is_readable));
-        empty = Some(empty::explain(&cx, &found.answer));
+        let of_limits = request.narrowing.as_ref().and_then(|narrowing| narrowing.explain());
+        let of_scope = empty::unknown_project(cx.rows, &request.scope.project);
+        empty = of_limits.filter(|_| of_scope.is_none()).or_else(|| Some(empty::explain(&cx, &found.answer)));
         closest = select::closest(&cx, candidates::closest(&cx, &mut found.answer));
     }
 
@@ -153,6 +163,8 @@ pub fn recall_with_threads(source: Source<'_>, request: &Request) -> (Recall, Ve
         None if weak && request.thread_of.is_none() => Vec::new(),
         None => thread::for_search(&cx, &entries, &memories),
     };
+
+    threads.retain(|thread| request.narrowing.is_none() || thread.entry.is_some());
 
     // Excerpt.
     excerpt::cut(&cx, &mut entries, request.json_bytes_max);

@@ -1,4 +1,4 @@
-//! Answers "What is new?" from the change feed: what was added, changed and replaced in a period, with an import as one line.
+//! Answers "What is new?" from the change feed: what was added, changed and replaced in a period, with many changes of one writer as one line.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,6 +11,7 @@ use waggle_domain::state::curation::is_extracted;
 use waggle_language::text::cues::subject_terms;
 use waggle_language::text::word_terms;
 
+use super::narrowing::Writer;
 use super::request::{Context, Request};
 use super::result::{Body, Entry, Recall};
 use super::{Source, candidates, excerpt, select};
@@ -23,6 +24,10 @@ const CHANGES_MAX: usize = 50_000;
 const PAGE: usize = 256;
 /// The memories that are read.
 const MEMORIES_MAX: usize = 2_000;
+/// So many changes by one writer in one project are one line, and so are any changes of documents.
+pub const FOLDED_MIN: usize = 10;
+/// Further changes of such a line are counted without being read.
+const FOLDED_READ_MAX: usize = 200;
 /// What one memory has replaced is shown up to this many.
 const REPLACED_MAX: usize = 3;
 /// The links of one memory that are read to find those.
@@ -32,8 +37,10 @@ const LINKS_MAX: usize = 64;
 #[derive(Debug)]
 pub struct News {
     pub recall: Recall,
-    /// The entries that stand for a whole import, with the number of its memories.
+    /// The entries that stand for many changes, with their number.
     pub imports: BTreeMap<MemoryId, u32>,
+    /// Who made those.
+    pub writers: BTreeMap<MemoryId, Principal>,
     pub since: Millis,
     /// Earlier changes of the period were not read.
     pub is_cut: bool,
@@ -42,7 +49,8 @@ pub struct News {
 /// `None` if the search has answered the question, or nothing happened in its period.
 pub fn instead_of(source: Source<'_>, request: &Request, found: &Recall) -> Option<News> {
     let is_filtered = !request.kinds.is_empty() || !request.tags.is_empty() || request.strict_scope;
-    if is_filtered || request.items != Items::Both || request.recorded_by().is_some() {
+    let has_place = request.narrowing.as_ref().is_some_and(|narrowing| narrowing.has_place);
+    if is_filtered || has_place || request.items != Items::Both || request.recorded_by().is_some() {
         return None;
     }
     let cx = Context::new(source, request);
@@ -102,27 +110,29 @@ fn list(cx: &Context<'_>, period: (Millis, Millis), found: &Recall) -> Option<Ne
     let mut list = List {
         cx,
         period,
-        entries: Vec::new(),
+        writer: cx.request.narrowing.as_ref().and_then(|narrowing| narrowing.writer.as_ref()),
+        notes: Vec::new(),
         seen: BTreeSet::new(),
-        imports: BTreeMap::new(),
+        groups: BTreeMap::new(),
         is_cut: false,
     };
     list.add_changes();
-    list.add_dated();
     list.finish(found.total_in_scope)
 }
 
-/// What one writer has imported into one project: sections, or else memories from before the period.
-type Import = (String, Principal, bool);
+/// What one writer has changed in one project: sections, or else notes.
+type Group = (String, Principal, bool);
 
 struct List<'l, 'a> {
     cx: &'l Context<'a>,
     period: (Millis, Millis),
+    /// Set if only their changes are wanted, of which none is folded.
+    writer: Option<&'l Writer>,
     /// The newest first.
-    entries: Vec<Entry>,
+    notes: Vec<(Group, Memory)>,
     seen: BTreeSet<MemoryId>,
-    /// One of its memories, and their number.
-    imports: BTreeMap<Import, (MemoryId, u32)>,
+    /// The latest of its memories, and their number.
+    groups: BTreeMap<Group, (MemoryId, usize)>,
     is_cut: bool,
 }
 
@@ -159,11 +169,14 @@ impl List<'_, '_> {
             change.kind,
             ChangeKind::Created | ChangeKind::Updated | ChangeKind::Closed
         );
-        if !is_news || !cx.projects.have(&project) || !self.seen.insert(change.memory) {
+        if !is_news || !cx.projects.have(&project) || !self.is_wanted(change) || !self.seen.insert(change.memory) {
             return false;
         }
-        if cx.source.index.read().is_section(Item::Memory(change.memory)) {
-            self.count((project, change.author.clone(), true), change.memory);
+        let is_section = cx.source.index.read().is_section(Item::Memory(change.memory));
+        let group = (project, change.author.clone(), is_section);
+        let is_large = self.groups.get(&group).is_some_and(|(_, count)| *count >= FOLDED_READ_MAX);
+        if self.writer.is_none() && (is_section || is_large) {
+            self.count(group, change.memory);
             return false;
         }
         let Some(memory) = cx.memory(change.memory).filter(|memory| cx.is_in_scope(memory)) else {
@@ -171,19 +184,27 @@ impl List<'_, '_> {
         };
         let is_older = cx.rows.last_stated(&memory) < self.period.0;
         match change.kind {
-            ChangeKind::Created if is_older => self.count((project, change.author.clone(), false), memory.id),
             // A pin or a tag says nothing new. Its creation may still follow.
-            ChangeKind::Updated if is_older => _ = self.seen.remove(&memory.id),
+            ChangeKind::Updated if is_older && !is_section => _ = self.seen.remove(&memory.id),
             // Its successor shows it, and its conversation shows what was extracted from that.
             _ if memory.superseded_by.is_some() => {}
             _ if is_extracted(&memory) && memory.text_version == 1 && self.replaced_by(&memory).is_empty() => {}
-            _ => self.add(memory),
+            _ => {
+                self.count(group.clone(), memory.id);
+                self.notes.push((group, memory));
+            }
         }
         true
     }
 
-    fn count(&mut self, import: Import, id: MemoryId) {
-        self.imports.entry(import).or_insert((id, 0)).1 += 1;
+    /// An agent or a speaker has no credential, so its changes are the creations of its memories.
+    fn is_wanted(&self, change: &Change) -> bool {
+        let is_own = || change.kind == ChangeKind::Created && self.cx.request.covers(Item::Memory(change.memory));
+        self.writer.is_none_or(|writer| writer.authors.contains(&change.author) || is_own())
+    }
+
+    fn count(&mut self, group: Group, id: MemoryId) {
+        self.groups.entry(group).or_insert((id, 0)).1 += 1;
     }
 
     fn replaced_by(&self, memory: &Memory) -> Vec<Memory> {
@@ -197,25 +218,18 @@ impl List<'_, '_> {
         all
     }
 
-    fn add(&mut self, memory: Memory) {
-        let replaced = self.replaced_by(&memory);
-        for memory in std::iter::once(memory).chain(replaced) {
-            self.entries.push(entry_of(self.cx, memory));
-        }
-    }
-
     /// The feed knows when something was stored. This adds the notes that say they are of the period.
-    fn add_dated(&mut self) {
+    fn add_dated(&self, notes: &mut Vec<Entry>) {
         let cx = self.cx;
         for item in self.newest(Items::Memories, MEMORIES_MAX) {
             let is_section = cx.source.index.read().is_section(item);
             if let Item::Memory(id) = item
-                && self.entries.len() <= cx.request.limit
+                && notes.len() <= cx.request.limit
                 && !is_section
                 && !self.seen.contains(&id)
                 && let Some(memory) = cx.memory(id).filter(|memory| !is_extracted(memory))
             {
-                self.entries.push(entry_of(cx, memory));
+                notes.push(entry_of(cx, memory));
             }
         }
     }
@@ -227,23 +241,39 @@ impl List<'_, '_> {
             ..self.cx.filter.clone()
         };
         let index = self.cx.source.index.read();
-        index.newest(&filter, self.cx.rows.permissions(), limit)
+        let read = if self.writer.is_some() { CHANGES_MAX } else { limit };
+        let mut newest = index.newest(&filter, self.cx.rows.permissions(), read);
+        newest.retain(|item| self.cx.request.covers(*item));
+        newest.truncate(limit);
+        newest
     }
 
-    /// Imports come first, because they are few, and conversations last, because they are long.
+    /// Folded lines come first, because they are few, and conversations last, because they are long.
     fn finish(mut self, total_in_scope: u64) -> Option<News> {
         let cx = self.cx;
+        let folds = self.writer.is_none();
+        self.groups.retain(|(_, _, is_section), (_, count)| folds && (*is_section || *count >= FOLDED_MIN));
         let mut imports = BTreeMap::new();
+        let mut writers = BTreeMap::new();
         let mut entries = Vec::new();
-        for (id, count) in self.imports.values() {
+        for ((_, writer, _), (id, count)) in &self.groups {
             if let Some(memory) = cx.memory(*id).filter(|memory| cx.is_in_scope(memory)) {
-                imports.insert(*id, *count);
+                imports.insert(*id, u32::try_from(*count).unwrap_or(u32::MAX));
+                writers.insert(*id, writer.clone());
                 entries.push(entry_of(cx, memory));
             }
         }
-        let has_more_notes = self.entries.len() > cx.request.limit;
-        self.entries.truncate(cx.request.limit);
-        entries.append(&mut self.entries);
+        let mut notes = Vec::new();
+        for (group, memory) in std::mem::take(&mut self.notes) {
+            if !self.groups.contains_key(&group) && notes.len() <= cx.request.limit {
+                let replaced = self.replaced_by(&memory);
+                notes.extend(std::iter::once(memory).chain(replaced).map(|memory| entry_of(cx, memory)));
+            }
+        }
+        self.add_dated(&mut notes);
+        let has_more_notes = notes.len() > cx.request.limit;
+        notes.truncate(cx.request.limit);
+        entries.append(&mut notes);
 
         let turns = self.newest(Items::Turns, cx.request.limit + 1).into_iter();
         let (mut said, has_more_turns) = select::page(cx, turns.map(|item| Hit::implied(item, 1.0)).collect(), &[]);
@@ -267,6 +297,7 @@ impl List<'_, '_> {
         Some(News {
             recall,
             imports,
+            writers,
             since: self.period.0,
             is_cut: self.is_cut,
         })

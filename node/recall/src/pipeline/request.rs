@@ -18,6 +18,7 @@ use waggle_language::text::query_terms;
 use waggle_language::time_words::{TimeIntent, TimeOrder, interpret};
 
 use super::Source;
+use super::narrowing::Narrowing;
 use super::row_cache::RowCache;
 use super::stretch::Terms;
 use crate::graph::{Projects, Wanted};
@@ -85,6 +86,9 @@ pub struct Request {
     /// The size of a reply in lines, in which hits in a group's conversation come with the turns around them; 0 for none.
     #[doc(hidden)]
     pub reply_bytes: usize,
+    /// Set if only a part of the scope is searched.
+    #[doc(hidden)]
+    pub narrowing: Option<Arc<Narrowing>>,
     /// The one thread that is wanted, by a turn in it.
     pub thread_of: Option<TurnId>,
     /// Names an item in a cursor.
@@ -124,6 +128,7 @@ impl Request {
             later_first: false,
             thread_bytes: 0,
             reply_bytes: 0,
+            narrowing: None,
             thread_of: None,
             shown_key: |_| 0,
         }
@@ -149,6 +154,10 @@ impl Request {
 
     pub(super) fn looks_back(&self) -> bool {
         matches!(self.intent.order, TimeOrder::Oldest | TimeOrder::Former)
+    }
+
+    pub(super) fn covers(&self, item: Item) -> bool {
+        self.narrowing.as_ref().is_none_or(|narrowing| narrowing.items.contains(&item))
     }
 
     pub(super) fn was_shown(&self, item: Item) -> bool {

@@ -2,7 +2,7 @@
 
 use waggle_domain::base::id::Item;
 use waggle_domain::graph::memory::Vector;
-use waggle_language::text::word_terms;
+use waggle_language::text::{is_unspaced, word_terms};
 
 use super::request::Context;
 use crate::index::IndexAnswer;
@@ -51,4 +51,29 @@ fn is_strong(cx: &Context<'_>, query: &Vector, item: Item) -> bool {
     });
     // Until it has its vector, its words stand in for that.
     cosine.unwrap_or(words) + WORDS_WEIGHT * words >= STRONG
+}
+
+/// Whether the built-in model has no words in most of a query's script. Its vector would then rank texts by chance.
+pub fn is_unknown_script(model: &str, query: &str) -> bool {
+    let mut balance = 0_i64;
+    for letter in query.chars().filter(|one| one.is_alphabetic()) {
+        let is_latin = matches!(letter, '\0'..='\u{24f}' | '\u{1e00}'..='\u{1eff}');
+        // One such character says as much as several letters.
+        let weight = if is_unspaced(letter) { 2 } else { 1 };
+        balance += if is_latin { -weight } else { weight };
+    }
+    model.starts_with(MODEL) && balance > 0
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{MODEL, is_unknown_script};
+
+    #[test]
+    fn only_the_built_in_model_lacks_other_scripts() {
+        for (query, is_unknown) in [("VPNの設定はどこですか", true), ("Где ключ?", true), ("Wo liegt der Schlüssel?", false), ("Who is 田中?", false)] {
+            assert_eq!(is_unknown_script(MODEL, query), is_unknown, "{query}");
+            assert!(!is_unknown_script("multilingual", query));
+        }
+    }
 }

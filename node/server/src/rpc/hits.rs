@@ -49,6 +49,7 @@ pub(super) fn reply(
             stamp: request.recorded_until.unwrap_or(request.now).0,
         }),
         more: recall.more,
+        is_narrowed: request.narrowing.is_some(),
         weak: recall.weak,
         awaiting_vectors: recall.search.awaiting_vectors as u64,
         closest: recall.closest.iter().map(|entry| view.weak(entry)).collect(),
@@ -104,7 +105,8 @@ pub(super) fn of_news(
     let mut listed = reply(engine, shard, rows, request, news.recall, warnings)?;
     listed.is_news = true;
     listed.hint = format!(
-        "no search: these are the changes from {} on, with notes before conversations and the latest first",
+        "no search: these are the changes from {} on, with notes before conversations and the latest first; `since` sets \
+         that start, and `by` names one writer, or me",
         news.since
     );
     for hit in &mut listed.nodes {
@@ -113,6 +115,10 @@ pub(super) fn of_news(
             .as_ref()
             .and_then(|memory| wire::memory_id("id", &memory.id).ok());
         hit.imported = id.and_then(|id| news.imports.get(&id)).copied().unwrap_or(0);
+        if let Some((memory, writer)) = hit.memory.as_mut().zip(id.and_then(|id| news.writers.get(&id))) {
+            memory.editor.clone_from(&writer.0);
+            hit.folded_since = Some(news.since.0);
+        }
     }
     Ok(listed)
 }

@@ -1,11 +1,12 @@
 //! query_graph: fetches what [`waggle_recall::pipeline`] reads, and calls it.
 
 use std::cell::{Cell, OnceCell};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::RwLock;
 use waggle_config::limits::{DEPTH_MAX, EXPAND_DEPTH_MAX, NODES_MAX, QUERY_BYTES_MAX};
-use waggle_domain::base::id::{Item, TurnId};
+use waggle_domain::base::id::{Item, Principal, TurnId};
 use waggle_domain::base::owner::{PersonId, is_end_user, person_of};
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
@@ -14,6 +15,7 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::query_request::Mode;
 use waggle_proto::wire::{self, QueryReply, QueryRequest};
 use waggle_recall::index::{Candidates, Items, TenantIndex};
+use waggle_recall::pipeline::narrowing::{Narrowing, Writer};
 use waggle_recall::pipeline::{self, Recall, Request, Source};
 use waggle_recall::rank::Tuning;
 
@@ -28,6 +30,7 @@ pub(super) const INDEX_WARMING: &str =
 pub(super) const INDEX_INCOMPLETE: &str = "index_incomplete: some projects or older conversations were not searched, \
      because their indexes do not fit; name a project, or ask the operator to raise recall.index_bytes_max";
 const PERIOD_ONLY: &str = "period_only: nothing matches the query's words, so the hits are everything from its period";
+const TURNS_CUT: &str = "list_cut: only the latest conversations were compared with the writer; name a project or use `in`";
 const RERANK_CUT: &str = "rerank_cut: the time for reranking ran out, so the last hits are in their original order";
 const RERANK_SKIPPED: &str = "rerank_skipped: the node is busy, so hits are in their original order";
 const THREAD_BYTES_MAX: usize = 64 * 1024;
@@ -49,12 +52,19 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
         && message.metadata.is_empty()
         && message.conditions.is_empty()
         && message.since.is_none()
+        && message.place.trim().is_empty()
+        && message.writer.is_none()
         && message.mode() != Mode::Replay
     {
         return Err(CallError::invalid("query", "may be blank only with node_types or tags"));
     }
     let metadata = message.metadata.clone();
     let lists_news = message.lists_news;
+    let place = message.place.clone();
+    let writer = message.writer.clone().map(|writer| Writer {
+        authors: writer.authors.into_iter().map(Principal).collect(),
+        name: writer.name,
+    });
     let mut deleter = None;
     if message.only_deletable {
         deleter = Some(crate::guards::access::WriteAccess::of(&call).await?);
@@ -82,6 +92,7 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
             reranker: slot.as_ref().map(|_| &model as pipeline::Reranker<'_>),
             ..fetched.source(engine, rows, &index)
         };
+        request.narrowing = Narrowing::of(source, &request, &place, writer).map(Arc::new);
         let (recall, threads) = pipeline::recall_with_threads(source, &request);
         if lists_news && let Some(news) = pipeline::news::instead_of(source, &request, &recall) {
             let warnings = fetched.warnings(&request, &news.recall, &index);
@@ -100,6 +111,9 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
             request: &request,
         };
         reply.threads = threads.iter().map(|thread| view.thread(thread)).collect();
+        if request.compact {
+            name_groups(&index.read(), &mut reply);
+        }
         if request.first_prompt.is_some() || request.later_first {
             reply
                 .nodes
@@ -109,6 +123,18 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
         Ok(reply)
     })
     .await
+}
+
+/// Chats about two products look alike, so each hit in a channel or a meeting says which one that is.
+fn name_groups(index: &TenantIndex, reply: &mut QueryReply) {
+    let mut known = BTreeMap::new();
+    let hits = reply.turns.iter_mut().filter(|turn| !turn.context);
+    for turn in hits.chain(reply.threads.iter_mut().filter_map(|thread| thread.turns.first_mut())) {
+        let scope = turn.scope.clone().unwrap_or_default();
+        let id = turn.turn_id.as_slice().try_into().map(TurnId::from_bytes);
+        let is_group = || id.is_ok_and(|id| pipeline::is_in_group(index, id));
+        turn.names_group = *known.entry((scope.project, scope.session_id)).or_insert_with(is_group);
+    }
 }
 
 /// What recall needs from outside the tenant's rows.
@@ -154,6 +180,9 @@ pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request
             .await;
     }
     let failure = engine.embedder.failure().filter(|_| request.vector.is_none());
+    // A prompt has its own rule for what the model cannot read.
+    let is_question = request.first_prompt.is_none();
+    request.vector.take_if(|vector| is_question && pipeline::is_unknown_script(&vector.model, &request.query));
     if failure.is_some() && call.any_replica && !engine.shard(shard)?.leads() {
         return Err(CallError::not_leader(0));
     }
@@ -247,6 +276,8 @@ impl Fetched {
                 "embedding_behind: {awaiting} items in scope are found by words only so far"
             ));
         }
+        let is_cut = request.narrowing.as_ref().is_some_and(|narrowing| narrowing.is_cut);
+        warnings.extend(is_cut.then(|| TURNS_CUT.to_owned()));
         warnings.extend(recall.period_only.then(|| PERIOD_ONLY.to_owned()));
         warnings.extend(self.warnings.iter().chain(&self.earlier_work).cloned());
         warnings

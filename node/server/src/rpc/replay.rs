@@ -31,7 +31,9 @@ const MEMORIES_MAX: usize = 4_096;
 /// Pieces of evidence of one walk that are read.
 const EVIDENCE_MAX: usize = 20_000;
 /// Entries of one page.
-const PAGE_ENTRIES_MAX: usize = 200;
+const PAGE_ENTRIES_MAX: usize = 2 * AROUND_MAX + 1;
+/// Neighbours on each side that are added even if they need further pages.
+const ALWAYS_AROUND: u32 = 10;
 /// Text of one page in bytes, unless its first entry alone is longer.
 const PAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
 
@@ -191,16 +193,23 @@ impl Walk {
             .turns
             .keys()
             .take(if each_side == 0 { 0 } else { PAGE_ENTRIES_MAX });
-        for centre in centres.filter_map(|id| rows.turn_row(*id)).collect::<Vec<_>>() {
-            let (project, session) = (centre.scope.project_key(), &centre.scope.session_id);
-            let indexes = centre.turn_index.saturating_sub(each_side)..=centre.turn_index.saturating_add(each_side);
-            let near = indexes.filter_map(|index| rows.turn_row(rows.turn_at(&project, session, index)?));
-            let near = near.filter(|turn| !session.is_empty() || turn.pair == centre.pair);
-            for (id, rests) in near.flat_map(|turn| Self::of_turn(&turn).turns) {
-                self.turns.entry(id).or_insert(Rests {
-                    is_neighbour: true,
-                    ..rests
-                });
+        let centres = Vec::from_iter(centres.filter_map(|id| rows.turn_row(*id)));
+        for distance in 1..=each_side {
+            // An agent reads only the first page, from which far neighbours must not push the turns themselves.
+            if distance > ALWAYS_AROUND && self.turns.len() + 2 * centres.len() > PAGE_ENTRIES_MAX {
+                return;
+            }
+            for centre in &centres {
+                let (project, session) = (centre.scope.project_key(), &centre.scope.session_id);
+                let indexes = [centre.turn_index.checked_sub(distance), centre.turn_index.checked_add(distance)];
+                let near = indexes.into_iter().filter_map(|index| rows.turn_row(rows.turn_at(&project, session, index?)?));
+                let near = near.filter(|turn| !session.is_empty() || turn.pair == centre.pair);
+                for (id, rests) in near.flat_map(|turn| Self::of_turn(&turn).turns) {
+                    self.turns.entry(id).or_insert(Rests {
+                        is_neighbour: true,
+                        ..rests
+                    });
+                }
             }
         }
     }

@@ -18,6 +18,7 @@ use waggle_proto::wire::{self, QueryRequest, TimelineItem, TimelineReply, Timeli
 use waggle_recall::graph::{Projects, Walk};
 
 use super::feed::{self, Wanted};
+use super::folds::Folds;
 use super::{query, views};
 use crate::call::Call;
 use crate::engine::Engine;
@@ -68,7 +69,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TimelineRequest) -> Re
         let (mut items, more) = match id {
             Some(given) => asked.of_memories(rows, &around(rows, given, &request, until)?),
             None if by_query => asked.of_memories(rows, &found),
-            None if request.lines_only => asked.of_lines(rows, &scope.project_key(), request.as_activity),
+            None if request.lines_only => asked.of_lines(rows, &scope.project_key(), &request),
             None => asked.of_scope(rows),
         };
         for item in items.iter_mut().filter(|item| item.kind == "node_created") {
@@ -163,8 +164,10 @@ impl Asked {
     }
 
     /// What happened to the lines of a project's page, or without a project, to those of every page but the end users'.
-    fn of_lines(&self, rows: TenantRows<'_>, project: &str, as_activity: bool) -> (Vec<TimelineItem>, bool) {
+    fn of_lines(&self, rows: TenantRows<'_>, project: &str, request: &TimelineRequest) -> (Vec<TimelineItem>, bool) {
+        let as_activity = request.as_activity;
         let mut items: Vec<TimelineItem> = Vec::new();
+        let mut folds = Folds::default();
         for (number, change) in feed::changes_back(rows, rows.last_change_by(self.until)) {
             if change.at < self.since {
                 return (items, false);
@@ -172,7 +175,8 @@ impl Asked {
             let key = change.scope.project_key();
             let is_here = key == project || key.is_empty() || (project.is_empty() && !is_end_user(&key));
             let memory = match change.kind {
-                _ if !is_here => continue,
+                _ if !is_here || folds.covers(number) => continue,
+                _ if !request.author.is_empty() && change.author.0 != request.author => continue,
                 ChangeKind::Deleted if as_activity => None,
                 ChangeKind::Created | ChangeKind::Updated | ChangeKind::Closed => match rows.memory(change.memory) {
                     Some(memory) if !is_extracted(&memory) => Some(memory),
@@ -186,7 +190,7 @@ impl Asked {
                 continue;
             }
             let is_in_run = as_activity && memory.as_ref().is_none_or(|memory| memory.attributes().is_document());
-            if let Some(last) = items.last_mut().filter(|last| is_in_run && last.count > 0)
+            if let Some(last) = items.last_mut().filter(|last| is_in_run && last.count > 0 && last.folded_since.is_none())
                 && (&last.author, &last.project) == (&change.author.0, &change.scope.project)
                 && last.line.is_some() == memory.is_some()
             {
@@ -197,10 +201,13 @@ impl Asked {
                 return (items, true);
             }
             let successor = memory.as_ref().and_then(|memory| rows.resolved(memory.superseded_by?));
+            let may_fold = as_activity && request.folds && request.author.is_empty() && !is_in_run;
+            let fold = may_fold.then(|| folds.starting_at(rows, number, &change)).flatten();
             items.push(TimelineItem {
-                count: u32::from(is_in_run),
+                count: fold.map_or(u32::from(is_in_run), |(count, _)| count),
+                folded_since: fold.map(|(_, since)| since.0),
                 project: Some(change.scope.project.clone())
-                    .filter(|_| is_in_run)
+                    .filter(|_| is_in_run || fold.is_some())
                     .unwrap_or_default(),
                 line: memory.map(|memory| feed::listed(rows, &memory, self.until)),
                 successor: successor.map(|successor| feed::listed(rows, &successor, self.until)),
