@@ -256,7 +256,7 @@ pub fn run(verb: &Verb) -> Result<()> {
         Verb::Promote(args) => return set_promoted(&client, tenant, args, true),
         Verb::Demote(args) => return set_promoted(&client, tenant, args, false),
         Verb::List(_) => {
-            let (response, mut people) = list(&client, tenant)?;
+            let (mut response, mut people) = list(&client, tenant)?;
             // A gateway of an earlier release has no such route.
             let team = client
                 .get(&format!("/api/admin/team?tenant_id={tenant}"))
@@ -265,7 +265,20 @@ pub fn run(verb: &Verb) -> Result<()> {
             for person in people.iter_mut().filter(|person| promoted.contains(&json!(person.id))) {
                 "administrator".clone_into(&mut person.kind);
             }
-            return common.output.show(&response, || people_table(&people));
+            let invitations = invitations(&client, tenant);
+            for person in response["people"].as_array_mut().into_iter().flatten() {
+                if let Some(until) = person["id"].as_str().and_then(|id| invitations.get(id)) {
+                    person["invited_until"] = json!(until);
+                }
+            }
+            common.output.show(&response, || people_table(&people))?;
+            // Scripts read the table, so its columns stay.
+            for person in &people {
+                if let Some(until) = invitations.get(&person.id) {
+                    print_error(&format!("note: {} has not accepted their invitation, which works until {until}", person.name));
+                }
+            }
+            return Ok(());
         }
         Verb::Add(Add {
             name,
@@ -364,6 +377,14 @@ fn list(client: &Client, tenant: &str) -> Result<(Value, Vec<Person>)> {
     let mut people = decode::<Vec<Person>>(&response["people"])?;
     people.sort_by_cached_key(|person| person.name.to_lowercase());
     Ok((response, people))
+}
+
+/// When each pending invitation ends, by its person's ID. Empty for a caller who may not list keys.
+fn invitations(client: &Client, tenant: &str) -> std::collections::BTreeMap<String, String> {
+    let listed = client.get_all(&format!("/api/admin/keys?tenant_id={tenant}"), "keys").unwrap_or_default();
+    let keys = listed["keys"].as_array().into_iter().flatten();
+    let invitation = |key: &Value| Some((key["person"]["id"].as_str()?.to_owned(), key["invited_until"].as_str()?.to_owned()));
+    keys.filter_map(invitation).collect()
 }
 
 /// The ID of the one person with this ID or name.

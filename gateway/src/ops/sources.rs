@@ -133,6 +133,9 @@ output! {
         sections: u32,
         date?: Option<String>,
         status?: String,
+        title?: String,
+        /// Who stored its first section.
+        author?: String,
     }
 
     pub(super) struct PageSections {
@@ -299,6 +302,8 @@ impl Operation for ListPages {
                 sections: page.sections,
                 date: page.date.map(time),
                 status: page.status,
+                title: page.title,
+                author: page.author,
             });
         }
         Ok(output.into())

@@ -48,7 +48,7 @@ test("a key with namespace permissions is created, and can manage keys itself", 
     await signIn(page, { url: dev.url, key }, "#page=memories");
     await expect(page.getByRole("table").getByRole("link")).toHaveText([/Invoices/]);
     await openPage(page, "Inbox");
-    await expect(page.getByText("No open conflicts")).toBeVisible();
+    await expect(page.getByText("Nothing waits for you")).toBeVisible();
     await expect(page.locator(".spinner")).toHaveCount(0);
     await expect(page.getByRole("alert")).toHaveCount(0);
 });

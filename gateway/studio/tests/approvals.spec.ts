@@ -75,6 +75,6 @@ test("a long write is read in full, and a decision that has no effect says so", 
     await admin.call("POST", `/api/approvals/${approvals[0].id}`, { decision: "reject" });
     await button(card(page, "Faro"), "Approve").click();
     await expect(page.getByRole("alert")).toContainText("was already rejected");
-    await expect(page.getByText("No pending approvals")).toBeVisible();
+    await expect(page.getByText("Nothing waits for you")).toBeVisible();
     expect(await api.memory(id)).toMatchObject({ version: 2, content: expect.stringContaining("The end.") });
 });

@@ -18,6 +18,7 @@ test("create, edit, link and delete", async ({ page, api }) => {
 
     await button(inspector(page), "Edit").click();
     await dialog.getByLabel("Content").fill("Backups run at 02:00");
+    await dialog.getByText("More").click();
     await dialog.getByLabel("Reason").fill("Moved off peak");
     await button(dialog, "Save").click();
     await expect(page.getByRole("list", { name: "Versions" }).getByRole("listitem")).toHaveText([
@@ -68,6 +69,7 @@ test("a memory is closed at a local time", async ({ page, api }) => {
     const id = await api.store("The office is in Berlin", { valid_from: "2020-01-01" });
     await signIn(page, api, `#memory=${id}`);
     await button(page, "Edit").click();
+    await page.getByRole("dialog").getByText("More").click();
     await page.getByLabel("Valid until").fill("2024-07-01T12:00");
     await button(page, "Save").click();
     await expect(inspector(page)).toContainText("Valid untilJul 1, 2024, 12:00");
@@ -99,12 +101,12 @@ test("the inbox resolves a conflict and merges duplicates", async ({ page, api }
     await conflicts.getByLabel("Resolution note").fill("Agreed in review");
     await expectAccessible(page);
     await button(conflicts.getByRole("group", { name: "MySQL" }), "Keep this").click();
-    await expect(page.getByText("No open conflicts")).toBeVisible();
+    await expect(page.getByRole("region", { name: "Conflicts" })).toBeHidden();
     expect(await api.memory(loser)).toMatchObject({ superseded_by: winner });
 
     await button(page.getByRole("group", { name: "is rebuilt" }), "Merge into this").click();
     await button(page, "Merge").click();
-    await expect(page.getByText("No possible duplicates")).toBeVisible();
+    await expect(page.getByText("Nothing waits for you")).toBeVisible();
     expect(await api.memory(merged)).toMatchObject({ id: kept });
 
     await page.goto(`${api.url}/studio/#memory=${loser}`);
@@ -170,12 +172,13 @@ test("a possible duplicate is dismissed, and an end date removed", async ({ page
     await expect.poll(pairs).not.toEqual([]);
     await signIn(page, api, "#page=inbox");
     await button(page, "Not duplicates").click();
-    await expect(page.getByText("No possible duplicates")).toBeVisible();
+    await expect(page.getByText("Nothing waits for you")).toBeVisible();
     expect([await pairs(), (await api.graph()).nodes.length]).toEqual([[], 2]);
 
     await api.tool("update_node", { node_id: id, valid_to: "2099-01-01" });
     await page.goto(`${api.url}/studio/#memory=${id}`);
     await button(page, "Edit").click();
+    await page.getByRole("dialog").getByText("More").click();
     await page.getByLabel("Valid until").fill("");
     await button(page, "Save").click();
     await expect(page.getByText("Memory saved.")).toBeVisible();

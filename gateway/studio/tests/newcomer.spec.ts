@@ -190,7 +190,7 @@ test("a service's key is confined to a new, restricted project", async ({ page, 
     await ada.store("Salaries are paid monthly.", { project: "Pay Roll" });
 
     await openPage(page, "People");
-    await button(page, "New key").click();
+    await button(page, "New service").click();
     await dialog.getByRole("textbox", { name: "Application" }).fill("Payslips");
     await dialog.getByLabel("Confine it").check();
     await dialog.getByLabel("Pay Roll").check();

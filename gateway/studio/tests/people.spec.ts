@@ -117,16 +117,16 @@ test("an administrator replaces and withdraws an invitation, and manages an appl
     expect(second).not.toBe(first);
     await expect(pending).toHaveText([/^Bo/]);
 
-    await button(page, "New key").click();
+    await button(page, "New service").click();
     await dialog.getByLabel("Application").fill("Shop");
     await dialog.getByLabel("It may also store").uncheck();
     await button(dialog, "Create key").click();
     const shop = new Api(dev.url, await copy());
     expect(await me(shop)).toMatchObject({ kind: "service", scopes: ["graph:read"] });
-    const keys = page.getByRole("region", { name: "Applications’ keys" }).getByRole("listitem");
+    const keys = page.getByRole("region", { name: "Services" }).getByRole("listitem");
     await expect(keys).toHaveText([/^ShopReads only/]);
     await expectAccessible(page);
-    await choose(keys, "Revoke");
+    await button(keys, "Revoke").click();
     await button(dialog, "Revoke").click();
     await expect.poll(async () => (await shop.fetch("GET", "/api/me")).status).toBe(401);
 
@@ -250,7 +250,7 @@ test("the Keys page shows whose a key is, and creates one for a service", async 
     await keyWith(dev, tenant, { person: (await me(ada)).person.id });
     await signIn(page, { url: dev.adminUrl, key: ada.key });
     await expect(page.getByRole("row", { name: "laptop" })).toContainText(/Ada.*No use recorded/);
-    await button(page, "New key").click();
+    await button(page, "New service").click();
     await page.getByLabel("Name", { exact: true }).fill("ci");
     await page.getByLabel("This is a service").check();
     await button(page, "Create key").click();

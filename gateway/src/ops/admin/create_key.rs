@@ -24,7 +24,7 @@ pub(crate) struct CreateKey {
     /// Default: the caller's tenant
     pub(super) tenant_id: Name<NAME_BYTES_MAX>,
     /// What the key is for; required
-    name: Name<NAME_BYTES_MAX>,
+    pub(super) name: Name<NAME_BYTES_MAX>,
     #[schemars(extend("default" = ["graph:read", "graph:write"], "items" = {"type": "string", "enum": KeyScopes::ALL.words()}))]
     pub(super) scopes: Vec<String>,
     /// Rules such as read=team/*, write=team/pay or transcripts=team/pay. Default: those of `person`, or else of the caller

@@ -3,13 +3,15 @@
 use waggle_domain::cluster::people::PersonKind;
 
 use super::create_key::{CreateKey, CreatedKey};
-use crate::ops::people::find;
+use crate::ops::people::{authors_named, find};
 use crate::ops::prelude::*;
 
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct CreateServiceKey {
     #[serde(flatten)]
     key: CreateKey,
+    /// Without `person`, refuses a name that a service or a person already has
+    require_new_name: bool,
 }
 
 impl Operation for CreateServiceKey {
@@ -33,6 +35,13 @@ impl Operation for CreateServiceKey {
             && find(cx, &cx.admin_tenant(&self.key.tenant_id.0)?, person).await?.kind != PersonKind::Service as u32
         {
             return Err(refused("a person's key"));
+        }
+        if self.require_new_name && self.key.person.is_none() {
+            let wanted = self.key.name.0.trim().to_lowercase();
+            if !authors_named(cx, |name, _| name.to_lowercase() == wanted).await?.is_empty() {
+                let what = "a service or a person has this name already; renew that service's key, or choose another name";
+                return Err(Fault::validation("name", what));
+            }
         }
         self.key.service = self.key.person.is_none();
         self.key.create(cx, true).await

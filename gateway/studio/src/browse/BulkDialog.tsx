@@ -1,7 +1,9 @@
 import { useState } from "preact/hooks";
 import { ApiError, memoryPath, patiently, request } from "../api/client.ts";
 import type { FullMemory } from "../api/types.ts";
+import { reopen } from "../context/load.ts";
 import { deleteMemory, SourceChoice } from "../inspector/sources.tsx";
+import { restoreEach } from "../trash/load.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { countMemories } from "../ui/format.ts";
@@ -39,13 +41,14 @@ export function BulkDialog({ action, memories, onClose }: Props) {
     };
     const eligible = memories.filter(({ state }) => action === "delete" || state === "current");
     const submit = async () => {
-        let [applied, held] = [0, 0];
+        const applied: string[] = [];
+        let held = 0;
         try {
             for (const memory of eligible) {
                 try {
-                    setProgress(applied + held);
+                    setProgress(applied.length + held);
                     await apply(memory);
-                    applied++;
+                    applied.push(memory.id);
                 } catch (error) {
                     if (!(error instanceof ApiError && error.code === "pending_approval")) throw error;
                     held++;
@@ -54,7 +57,12 @@ export function BulkDialog({ action, memories, onClose }: Props) {
             onClose();
         } finally {
             setProgress(undefined);
-            changed(`${done} ${countMemories(applied)}.${held ? ` ${held} wait for approval.` : ""}`);
+            const undo = async () => {
+                if (action === "delete") await restoreEach(applied);
+                else for (const id of applied) await patiently(() => reopen(id));
+            };
+            const message = `${done} ${countMemories(applied.length)}.${held ? ` ${held} wait for approval.` : ""}`;
+            changed(message, applied.length && !withSources ? undo : undefined);
         }
     };
     return (

@@ -44,6 +44,10 @@ export function MemoryTable({ memories, opened, selected = [], onSelect }: Props
                             <WithCode text={shorten(memory.content, 200)} />
                         </a>
                         <MemoryBadges memory={memory} withProject={!project} />
+                        <small class="on-phone">
+                            {memory.author && <><Author id={memory.author} person={memory.person} /> · </>}
+                            {formatDate(memory.created_at ?? memory.updated_at)}
+                        </small>
                     </td>
                     <td class="muted">{memory.author && <Author id={memory.author} person={memory.person} />}</td>
                     <td class="muted date">{formatDate(memory.created_at ?? memory.updated_at)}</td>

@@ -1,6 +1,6 @@
 // The notes of a project, a page at a time, filtered and sorted by the server.
 import { useCallback, useState } from "preact/hooks";
-import { request } from "../api/client.ts";
+import { patiently, request } from "../api/client.ts";
 import type { FullMemory, GraphPage, MemoryType } from "../api/types.ts";
 import { EVERYWHERE } from "../context/load.ts";
 import { TypeChips } from "../explore/filters.tsx";
@@ -8,13 +8,13 @@ import { CreateMemory } from "../inspector/CreateMemory.tsx";
 import { AuthorFilter } from "../people/AuthorFilter.tsx";
 import { AddLine } from "../project/AddLine.tsx";
 import { heldBy, useMayAdd, useMayWrite } from "../project/names.ts";
-import { useLoad } from "../ui/async.ts";
+import { useAction, useLoad } from "../ui/async.ts";
 import { Checkbox } from "../ui/fields.tsx";
 import { count } from "../ui/format.ts";
 import { Icon } from "../ui/Icon.tsx";
 import { Pager } from "../ui/Pager.tsx";
 import { useShortcut } from "../ui/shortcut.ts";
-import { Await, Empty } from "../ui/states.tsx";
+import { Await, Empty, ErrorNotice } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { BulkDialog, type BulkAction } from "./BulkDialog.tsx";
 import { MemoryTable } from "./MemoryTable.tsx";
@@ -119,6 +119,21 @@ async function loadPage(project: string, person: string, { types, closed, newest
     return { memories, cursor };
 }
 
+/** One action takes this many notes. */
+const MATCHING_MAX = 5_000;
+
+async function loadMatching(project: string, person: string, query: Query): Promise<FullMemory[]> {
+    const all: FullMemory[] = [];
+    let cursor: string | undefined;
+    do {
+        const page = await patiently(() => loadPage(project, person, query, cursor));
+        all.push(...page.memories);
+        cursor = page.cursor;
+        if (all.length > MATCHING_MAX) throw new Error(`More than ${count(MATCHING_MAX, "note")} match. Choose an author or a type first.`);
+    } while (cursor);
+    return all;
+}
+
 function Pages({ query, opened }: { query: Query; opened?: string }) {
     const { project, authorFilter, revision } = useWorkspace();
     const canWrite = useMayWrite()(project);
@@ -130,7 +145,20 @@ function Pages({ query, opened }: { query: Query; opened?: string }) {
         [project, authorFilter, query, cursors],
     );
     const page = useLoad(load, revision);
-    const chosen = page.data?.memories.filter(({ id }) => selected.includes(id)) ?? [];
+    const [matching, setMatching] = useState<FullMemory[]>([]);
+    const search = useAction();
+    const listed = new Map([...matching, ...(page.data?.memories ?? [])].map((memory) => [memory.id, memory]));
+    const chosen = selected.flatMap((id) => listed.get(id) ?? []);
+    const selectMatching = () =>
+        search.run(async () => {
+            const all = await loadMatching(project, authorFilter, query);
+            setMatching(all);
+            setSelected(all.map(({ id }) => id));
+        });
+    const endAction = () => {
+        setAction(undefined);
+        setMatching([]);
+    };
     const turnTo = (next: string[]) => () => {
         setSelected([]);
         setCursors(next);
@@ -146,11 +174,17 @@ function Pages({ query, opened }: { query: Query; opened?: string }) {
                             {canWrite && (
                                 <>
                                     <Checkbox
-                                        value={chosen.length > 0 && chosen.length === memories.length}
+                                        value={chosen.length > 0 && chosen.length >= memories.length}
                                         onChange={(all) => setSelected(all ? memories.map(({ id }) => id) : [])}
                                     >
                                         Select this page
                                     </Checkbox>
+                                    {(!!cursor || shown.length > 0) && (
+                                        <button type="button" class="link" aria-disabled={search.busy} onClick={selectMatching}>
+                                            {search.busy ? "Selecting…" : "Select all that match"}
+                                        </button>
+                                    )}
+                                    {chosen.length > 0 && <span class="muted">{chosen.length} selected</span>}
                                     <button
                                         type="button"
                                         hidden={!chosen.length}
@@ -176,6 +210,7 @@ function Pages({ query, opened }: { query: Query; opened?: string }) {
                             Page {shown.length + 1}: {count(memories.length, "note")}
                         </Pager>
                     </div>
+                    <ErrorNotice error={search.error} />
                     {memories.length > 0 ? (
                         <MemoryTable
                             memories={memories}
@@ -196,7 +231,7 @@ function Pages({ query, opened }: { query: Query; opened?: string }) {
                         <BulkDialog
                             action={action.kind}
                             memories={action.memories}
-                            onClose={() => setAction(undefined)}
+                            onClose={endAction}
                         />
                     )}
                 </>

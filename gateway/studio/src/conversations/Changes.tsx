@@ -1,5 +1,5 @@
 // Who added, replaced, retired or deleted what.
-import { useCallback } from "preact/hooks";
+import { useCallback, useState } from "preact/hooks";
 import { memoryPath, PAGE_BUDGET, request, tool } from "../api/client.ts";
 import type { FullMemory, Schemas } from "../api/types.ts";
 import { Decisions } from "../context/Lines.tsx";
@@ -35,6 +35,16 @@ async function restore({ node_id: id = "", successor }: Change): Promise<void> {
     await request("POST", "api/graph/nodes", { body });
 }
 
+function Struck({ text = "" }: { text?: string }) {
+    return (
+        <p class="muted">
+            <del>
+                <WithCode text={shorten(text, 400)} />
+            </del>
+        </p>
+    );
+}
+
 function Item({ change, isLatest }: { change: Change; isLatest: boolean }) {
     const { line, successor, author = "", timestamp } = change;
     const { project, changed } = useWorkspace();
@@ -57,12 +67,14 @@ function Item({ change, isLatest }: { change: Change; isLatest: boolean }) {
                         <span class="project">{partsOf(line?.project ?? EVERYWHERE).name}</span>
                     )}
                 </span>
-                <p>
-                    <WithCode text={shorten(line?.content ?? "", 400)} />
-                </p>
                 {hasEnded && successor && (
-                    <p class="muted">
-                        Replaced by: <WithCode text={successor.content ?? ""} />
+                    <p>
+                        <WithCode text={shorten(successor.content ?? "", 400)} />
+                    </p>
+                )}
+                {hasEnded ? <Struck text={line.content} /> : (
+                    <p>
+                        <WithCode text={shorten(line?.content ?? "", 400)} />
                     </p>
                 )}
                 {hasEnded && canWrite && !successor?.state && (
@@ -99,25 +111,66 @@ function Run({ change: { line, author = "", timestamp, project = "", count: leng
     );
 }
 
-export function Changes({ limit }: { limit: number }) {
-    const { project, revision } = useWorkspace();
-    const load = useCallback(
-        () => tool("timeline", { project, activity: true, limit, token_budget: PAGE_BUDGET }),
-        [project, limit],
-    );
+/** As many as one request lists. */
+const OPENED_MAX = 200;
+
+/** Many notes of one writer in one project. */
+function Fold({ change: { author = "", timestamp, project = "", count: length = 0, folded_since, line } }: { change: Change }) {
+    const [isOpen, setOpen] = useState(false);
     return (
-        <Await value={useLoad(load, revision)}>
-            {({ items }) =>
+        <li>
+            <div>
+                <span class="badges">
+                    <span>
+                        <Author id={author} /> changed {count(length, "note")} · <Age time={timestamp} />
+                    </span>
+                    <span class="project">{partsOf(project || EVERYWHERE).name}</span>
+                </span>
+                <details onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
+                    <summary>{shorten(line?.content ?? "", 100)} and {length - 1} more</summary>
+                    {isOpen && <Changes limit={OPENED_MAX} within={{ project, author, since: folded_since ?? undefined, until: timestamp }} />}
+                    {isOpen && length > OPENED_MAX && <p class="muted">These are the latest. The project’s notes have all, by author.</p>}
+                </details>
+            </div>
+        </li>
+    );
+}
+
+/** A new note that has replaced another is in the other's entry, above what it replaced. */
+function withoutRepeats(items: Change[]): Change[] {
+    const latest = new Map(items.toReversed().map((change) => [change.node_id, change]));
+    const replaced = items.filter((change) => !change.count && change.successor && latest.get(change.node_id) === change);
+    const successors = new Set(replaced.map(({ successor }) => successor?.id));
+    return items.filter((change) => {
+        const hasEnded = change.line?.state === "closed" && latest.get(change.node_id) !== change;
+        return !!change.count || !(hasEnded || (change.kind === "node_created" && successors.has(change.node_id)));
+    });
+}
+
+interface Within {
+    project: string;
+    author: string;
+    since?: string;
+    until: string;
+}
+
+export function Changes({ limit, within }: { limit: number; within?: Within }) {
+    const workspace = useWorkspace();
+    const { project = workspace.project, author, since, until } = within ?? {};
+    const load = useCallback(async () => {
+        const { items } = await tool("timeline", { project, author, since, activity: true, fold: true, limit, token_budget: PAGE_BUDGET });
+        return withoutRepeats(items.filter(({ timestamp }) => !until || timestamp <= until));
+    }, [project, author, since, until, limit]);
+    return (
+        <Await value={useLoad(load, workspace.revision)}>
+            {(items) =>
                 items.length ? (
-                    <ul class="card lines">
+                    <ul class={within ? "lines" : "card lines"}>
                         {items.map((change) => {
                             const key = `${change.node_id} ${change.kind} ${change.timestamp}`;
                             const isLatest = items.find(({ node_id }) => node_id === change.node_id) === change;
-                            return change.count ? (
-                                <Run key={key} change={change} />
-                            ) : (
-                                <Item key={key} change={change} isLatest={isLatest} />
-                            );
+                            if (change.folded_since) return <Fold key={key} change={change} />;
+                            return change.count ? <Run key={key} change={change} /> : <Item key={key} change={change} isLatest={isLatest} />;
                         })}
                     </ul>
                 ) : (

@@ -3,6 +3,7 @@ import { Part, ShowAll, type Preview } from "../browse/Part.tsx";
 import { partsOf, useMayAdd, useMayWrite } from "../project/names.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
 import { useLoad } from "../ui/async.ts";
+import { Author } from "../ui/Author.tsx";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { count, formatDate } from "../ui/format.ts";
 import { Icon } from "../ui/Icon.tsx";
@@ -30,7 +31,7 @@ export function Documents({ preview }: { preview?: Preview }) {
         revision,
     );
     const all = loaded.data?.pages ?? [];
-    const matching = all.filter(({ path }) => path.toLowerCase().includes(filter.toLowerCase()));
+    const matching = all.filter(({ path, title = "" }) => `${path} ${title}`.toLowerCase().includes(filter.toLowerCase()));
     const { shown, ...pager } = usePaged(matching, preview?.limit ?? PAGE_SIZE);
     const actions = (
         <>
@@ -69,9 +70,9 @@ export function Documents({ preview }: { preview?: Preview }) {
                                                     class="title"
                                                     href={href(toDocument(page.project, page.source, page.path))}
                                                 >
-                                                    {page.path}
+                                                    {page.title ?? page.path}
                                                 </a>
-                                                <PageFacts page={page} withProject={!project} />
+                                                <PageFacts page={page} withPath={!!page.title} withProject={!project} />
                                             </div>
                                             {mayWrite(page.project) && (
                                                 <PageMenu
@@ -89,7 +90,7 @@ export function Documents({ preview }: { preview?: Preview }) {
                             )}
                             {mayAdd ? (
                                 <p class="muted">
-                                    Drop Word, PDF, CSV, .vtt, Markdown or text files here. A file replaces the upload
+                                    Drop Word, PDF, CSV, .vtt, Markdown or text files here. A file can replace the upload
                                     that has its name.
                                 </p>
                             ) : (
@@ -104,10 +105,14 @@ export function Documents({ preview }: { preview?: Preview }) {
     );
 }
 
-export function PageFacts({ page, withProject }: { page: Page; withProject?: boolean }) {
+export function PageFacts({ page, withPath, withProject }: { page: Page; withPath?: boolean; withProject?: boolean }) {
     return (
         <span class="badges">
-            <span>{page.source === UPLOADS ? "Uploaded" : `From ${page.source || "an imported folder"}`}</span>
+            {withPath && <span>{page.path}</span>}
+            <span>
+                {page.source === UPLOADS ? "Uploaded" : `From ${page.source || "an imported folder"}, imported`}
+                {page.author && <> by <Author id={page.author} /></>}
+            </span>
             {page.date && <span class="project">{formatDate(page.date)}</span>}
             {withProject && <span class="project">{partsOf(page.project).name}</span>}
             {page.status && <span class="badge">{page.status}</span>}

@@ -1,10 +1,11 @@
 // Uploads files one after another, and reports on each.
 import type { ComponentChildren } from "preact";
 import { useRef, useState } from "preact/hooks";
+import { FormDialog } from "../ui/Dialog.tsx";
 import { capitalize, count } from "../ui/format.ts";
 import { Spinner } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
-import { upload, type Held, type Page } from "./api.ts";
+import { pagesOf, upload, UPLOADS, type Held, type Page } from "./api.ts";
 import { ReleaseHeld } from "./ReleaseHeld.tsx";
 import { ACCEPTED } from "./read.ts";
 
@@ -48,6 +49,7 @@ export function useUploads(onReplaced?: (path: string) => void): Uploads {
     const queue = useRef(Promise.resolve());
     const [outcomes, setOutcomes] = useState<Outcome[]>([]);
     const [progress, setProgress] = useState("");
+    const [question, setQuestion] = useState<{ names: string[]; answer: (replaces: boolean) => void }>();
     const [reviewed, setReviewed] = useState<Waiting>();
     const release = async (waiting: Waiting) => {
         const { file, replaced, held } = waiting;
@@ -81,8 +83,25 @@ export function useUploads(onReplaced?: (path: string) => void): Uploads {
         const stored = done.filter(({ hasFailed, waiting }) => !hasFailed && !waiting?.held.keeps_page).length;
         if (stored) changed(`Stored ${count(stored, "document")}.`);
     };
+    /** Resolves to the files that may be stored. A file must not take another's place only because both are called "invoice". */
+    const confirmed = async (files: File[]) => {
+        const stored = new Set((await pagesOf(project, UPLOADS)).map(({ path }) => path.normalize("NFC")));
+        const namesakes = files.filter(({ name }) => stored.has(name.normalize("NFC")));
+        if (!namesakes.length) return files;
+        const replaces = await new Promise<boolean>((answer) => setQuestion({ names: namesakes.map(({ name }) => name), answer }));
+        setQuestion(undefined);
+        return replaces ? files : files.filter((file) => !namesakes.includes(file));
+    };
     const send = (files: File[], replaced?: Page) => {
-        if (files.length) queue.current = queue.current.then(() => run(files, replaced));
+        const store = async () => {
+            try {
+                await run(replaced ? files : await confirmed(files), replaced);
+            } catch (error) {
+                const text = `Not stored. ${capitalize(error instanceof Error ? error.message : "")}`;
+                setOutcomes(files.slice(0, FILES_MAX).map(({ name }) => ({ name, text, hasFailed: true })));
+            }
+        };
+        if (files.length) queue.current = queue.current.then(store);
     };
     const choose = (replaced?: Page) => {
         target.current = replaced;
@@ -120,6 +139,16 @@ export function useUploads(onReplaced?: (path: string) => void): Uploads {
                         </li>
                     ))}
                 </ul>
+            )}
+            {question && (
+                <FormDialog
+                    title={`Replace ${count(question.names.length, "document")} of the same name?`}
+                    submit="Replace"
+                    onSubmit={() => Promise.resolve(question.answer(true))}
+                    onClose={() => question.answer(false)}
+                >
+                    <p>Agents would get only the new text of {question.names.join(", ")}. To keep both, cancel and rename the file.</p>
+                </FormDialog>
             )}
             {reviewed && (
                 <ReleaseHeld

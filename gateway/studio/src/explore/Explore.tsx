@@ -24,6 +24,13 @@ export function Explore({ route: { q: query = "", memory, link } }: { route: Rou
     const { data, error, loading, reload, subject, expand } = useView(query, filters, asOf);
     const view = data ?? EMPTY;
     const visible = useMemo(() => applyFilters(view, filters, asOf, memory), [view, filters, asOf, memory]);
+    const isAsked = !!view.hits || filters.types.length > 0;
+    // Unlinked dots say nothing that the list beside them does not. A conversation links its memories, and what was asked for is drawn.
+    const drawn = useMemo(() => {
+        const linked = new Set(visible.links.flatMap(({ source_id, target_id }) => [source_id, target_id]));
+        const memories = visible.memories.filter(({ id, session_id }) => isAsked || id === memory || !!session_id || linked.has(id));
+        return { ...visible, memories };
+    }, [isAsked, visible, memory]);
     const isEmpty = !visible.memories.length && !view.hits?.length;
 
     // A memory that was opened through a link may be outside the view.
@@ -65,10 +72,15 @@ export function Explore({ route: { q: query = "", memory, link } }: { route: Rou
             </section>
             <section class="stage" aria-label="Graph">
                 <FilterBar filters={filters} onChange={setFilters} />
+                {data && !isEmpty && !drawn.memories.length && (
+                    <Empty title="Nothing is linked yet">
+                        A link arises when a note replaces or contradicts another, or when an agent links two. To draw one, open a note and choose Link.
+                    </Empty>
+                )}
                 <GraphView
                     key={data?.subject}
                     graph={view}
-                    visible={visible}
+                    visible={drawn}
                     selected={memory ?? link}
                     onSelectMemory={(id) => navigate(toMemory(id))}
                     onSelectLink={(id) => navigate(toLink(id))}

@@ -74,6 +74,16 @@ export function Connect() {
     const connected = useConnected(isOpen !== false);
     // It starts open only for somebody who has no app yet, and then stays so.
     if (isOpen === undefined && connected) setOpen(!connected.length);
+    if (isOpen === false && connected?.length) {
+        return (
+            <p class="muted">
+                Connected: {connected.join(", ")}.{" "}
+                <button type="button" class="link" onClick={() => setOpen(true)}>
+                    Connect an app
+                </button>
+            </p>
+        );
+    }
     return (
         <section class="card stack" aria-labelledby="connect">
             <div class="row between">

@@ -3,7 +3,7 @@ import { hasStatus, request } from "../api/client.ts";
 import type { Approval, Schemas } from "../api/types.ts";
 import { fetchPages, useAction, type Loaded } from "../ui/async.ts";
 import { capitalize, formatTime, projectName, words } from "../ui/format.ts";
-import { Await, Empty, ErrorNotice } from "../ui/states.tsx";
+import { Await, ErrorNotice } from "../ui/states.tsx";
 import { Table } from "../ui/Table.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { HeldWrite } from "./HeldWrite.tsx";
@@ -48,7 +48,12 @@ export function Approvals({ loaded }: { loaded: Loaded<ApprovalLists | null> }) 
                 lists && (
                     <>
                         <ErrorNotice error={problem} />
-                        {!lists.pending.length && <Empty title="No pending approvals" />}
+                        {lists.pending.length > 0 && (
+                            <div>
+                                <h2>Approvals</h2>
+                                <p class="muted">Writes in any project that a policy holds until an administrator approves them.</p>
+                            </div>
+                        )}
                         {lists.pending.slice(0, shown).map((approval) => (
                             <ApprovalCard key={approval.id} listed={approval} onProblem={setProblem} />
                         ))}

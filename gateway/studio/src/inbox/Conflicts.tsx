@@ -1,37 +1,25 @@
-import { useCallback, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { PAGE_BUDGET, tool } from "../api/client.ts";
 import type { Conflict, Memory } from "../api/types.ts";
-import { useLoad } from "../ui/async.ts";
 
-import { Await, Empty, ErrorNotice } from "../ui/states.tsx";
+import { ErrorNotice } from "../ui/states.tsx";
 import { useWrite } from "../ui/write.ts";
 import { useWorkspace } from "../workspace.ts";
 import { Side } from "./Side.tsx";
 
 const CONFLICTS_MAX = 25;
 
-export function Conflicts() {
-    const { project, revision } = useWorkspace();
-    const load = useCallback(
-        () => tool("list_conflicts", { project, limit: CONFLICTS_MAX, token_budget: PAGE_BUDGET }),
-        [project],
-    );
+export const loadConflicts = (project: string) =>
+    tool("list_conflicts", { project, limit: CONFLICTS_MAX, token_budget: PAGE_BUDGET });
+
+export function Conflicts({ conflicts, truncated, warnings }: Awaited<ReturnType<typeof loadConflicts>>) {
     return (
-        <Await value={useLoad(load, revision)}>
-            {({ conflicts, truncated, warnings }) => (
-                <>
-                    {!conflicts.length && (
-                        <Empty title="No open conflicts">Memories that contradict each other appear here.</Empty>
-                    )}
-                    {conflicts.map((conflict) => (
-                        <ConflictCard key={conflict.edge.id} conflict={conflict} />
-                    ))}
-                    {(truncated || warnings?.includes("list_cut")) && (
-                        <p class="muted">Older conflicts appear as you resolve these.</p>
-                    )}
-                </>
-            )}
-        </Await>
+        <>
+            {conflicts.map((conflict) => (
+                <ConflictCard key={conflict.edge.id} conflict={conflict} />
+            ))}
+            {(truncated || warnings?.includes("list_cut")) && <p class="muted">Older conflicts appear as you resolve these.</p>}
+        </>
     );
 }
 

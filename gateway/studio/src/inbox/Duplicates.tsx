@@ -1,51 +1,44 @@
-import { useCallback, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { PAGE_BUDGET, tool } from "../api/client.ts";
 import type { DuplicatePair, Memory } from "../api/types.ts";
-import { useLoad } from "../ui/async.ts";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { Facts } from "../ui/Facts.tsx";
 import { words } from "../ui/format.ts";
-import { Await, Empty, ErrorNotice } from "../ui/states.tsx";
+import { ErrorNotice } from "../ui/states.tsx";
 import { useWrite } from "../ui/write.ts";
 import { useWorkspace } from "../workspace.ts";
 import { Side } from "./Side.tsx";
 
 const PAIRS_PER_STEP = 10;
 
+/** Wednesday's report is no duplicate of Thursday's. */
+const DISTINCT = ["quantity", "time"];
+
 /** A document repeats itself on purpose, and a merge would take a section from its page. */
-async function loadPairs(project: string) {
+export async function loadPairs(project: string) {
     const found = await tool("dedup_candidates", { project, token_budget: PAGE_BUDGET });
-    return { ...found, pairs: found.pairs.filter(({ a, b }) => !a.source_name && !b.source_name) };
+    const mayMerge = ({ a, b, blocked_by }: DuplicatePair) =>
+        !a.source_name && !b.source_name && !blocked_by.some((difference) => DISTINCT.includes(difference));
+    return { ...found, pairs: found.pairs.filter(mayMerge) };
 }
 
-export function Duplicates() {
-    const { project, revision } = useWorkspace();
+export function Duplicates({ pairs, truncated, warnings }: Awaited<ReturnType<typeof loadPairs>>) {
     const [shown, setShown] = useState(PAIRS_PER_STEP);
-    const load = useCallback(() => loadPairs(project), [project]);
     return (
-        <Await value={useLoad(load, revision)}>
-            {({ pairs, truncated, warnings }) => (
-                <>
-                    {!pairs.length && <Empty title="No possible duplicates" />}
-                    {pairs.slice(0, shown).map((pair) => (
-                        <DuplicateCard key={pair.a.id + pair.b.id} pair={pair} />
-                    ))}
-                    {pairs.length > shown && (
-                        <button type="button" onClick={() => setShown(shown + PAIRS_PER_STEP)}>
-                            Show more
-                        </button>
-                    )}
-                    {(truncated || warnings?.includes("scan_cut")) && (
-                        <p class="muted">
-                            These are the closest pairs among the newest memories. Choose a project to see others.
-                        </p>
-                    )}
-                    {warnings?.includes("vectors_pending") && (
-                        <p class="muted">Some memories are still being indexed.</p>
-                    )}
-                </>
+        <>
+            {pairs.slice(0, shown).map((pair) => (
+                <DuplicateCard key={pair.a.id + pair.b.id} pair={pair} />
+            ))}
+            {pairs.length > shown && (
+                <button type="button" onClick={() => setShown(shown + PAIRS_PER_STEP)}>
+                    Show more
+                </button>
             )}
-        </Await>
+            {(truncated || warnings?.includes("scan_cut")) && (
+                <p class="muted">These are the closest pairs among the newest memories. Choose a project to see others.</p>
+            )}
+            {warnings?.includes("vectors_pending") && <p class="muted">Some memories are still being indexed.</p>}
+        </>
     );
 }
 

@@ -71,7 +71,7 @@ export function EditMemory({ memory, onClose }: { memory: FullMemory; onClose: (
 
     return (
         <FormDialog
-            title="Edit memory"
+            title="Edit note"
             submit={theirs ? "Save my changes anyway" : "Save"}
             onSubmit={save}
             onClose={cancel}
@@ -93,13 +93,18 @@ export function EditMemory({ memory, onClose }: { memory: FullMemory; onClose: (
                 </div>
             )}
             <TextField {...field("content")} rows={4} required autofocus />
-            <TextField {...field("label")} required />
-            <TextField {...field("tags")} hint="Separated by commas." />
-            <div class="columns">
-                <TextField {...field("valid_from")} type="datetime-local" required />
-                <TextField {...field("valid_to")} type="datetime-local" hint="Closes the memory. Clear it to reopen." />
-            </div>
-            <TextField label="Reason" hint="Optional. Kept with the new version." value={reason} onChange={setReason} />
+            <details>
+                <summary>More</summary>
+                <div class="stack">
+                    <TextField {...field("label")} required />
+                    <TextField {...field("tags")} hint="Separated by commas." />
+                    <div class="columns">
+                        <TextField {...field("valid_from")} type="datetime-local" required />
+                        <TextField {...field("valid_to")} type="datetime-local" hint="Closes the memory. Clear it to reopen." />
+                    </div>
+                    <TextField label="Reason" hint="Optional. Kept with the new version." value={reason} onChange={setReason} />
+                </div>
+            </details>
         </FormDialog>
     );
 }

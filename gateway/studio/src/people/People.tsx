@@ -11,10 +11,10 @@ import { href } from "../ui/route.ts";
 import { Await, ErrorNotice } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { ChangeRole, ReadmitPerson, RemovePerson, WithdrawInvitation } from "./access.tsx";
-import { ApplicationKeys } from "./Keys.tsx";
 import { loadKeys, loadPeople } from "./load.ts";
 import { PeopleTable, type Change } from "./PeopleTable.tsx";
 import { PersonForm } from "./PersonForm.tsx";
+import { Services } from "./Services.tsx";
 
 const searchable = ({ name, id, groups, credentials }: Person) =>
     [name, id, ...groups, ...credentials.map(({ author }) => author)].join(" ").toLowerCase();
@@ -46,6 +46,8 @@ export function People({
     const group = groups.includes(chosenGroup) ? chosenGroup : "";
     const matches = (person: Person) =>
         (!group || person.groups.includes(group)) && searchable(person).includes(search.trim().toLowerCase());
+    // Only an administrator who can list keys gets the list of services.
+    const isListedApart = (person: Person) => !!team && person.kind === "service";
     const close = () => setChange(undefined);
     return (
         <main class="page wide dense">
@@ -94,7 +96,7 @@ export function People({
                         {truncated && <p class="notice">Not everybody was loaded, so a search may miss somebody.</p>}
                         <PeopleTable
                             key={JSON.stringify([search, group])}
-                            people={people.filter(matches)}
+                            people={people.filter((person) => matches(person) && !isListedApart(person))}
                             keys={keys.data ?? []}
                             managed={managed}
                             ownId={ownId}
@@ -105,7 +107,7 @@ export function People({
             </Await>
             <ErrorNotice error={keys.error} retry={keys.reload} />
             {keys.data && loaded.data && (
-                <ApplicationKeys keys={keys.data} people={loaded.data.people} managed={managed} />
+                <Services services={loaded.data.people.filter(isListedApart).filter(matches)} keys={keys.data} managed={managed} onChange={canManage ? setChange : undefined} />
             )}
             <section class="stack" aria-label="Use of memory">
                 <h2>Use of memory</h2>

@@ -36,6 +36,11 @@ function bestRange(parts: string[], matcher?: RegExp): [number, number] {
 const sentences = new Intl.Segmenter(undefined, { granularity: "sentence" });
 
 function LongBlock({ block, matcher }: { block: Token; matcher?: RegExp }) {
+    if (block.type === "table") {
+        const table = block as MarkedToken & { type: "table" };
+        const rows = table.rows.map((row) => row.map(({ text }) => text).join(" "));
+        return <Blocks tokens={[{ ...table, rows: table.rows.slice(...bestRange(rows, matcher)) }]} matcher={matcher} />;
+    }
     const isCode = block.type === "code";
     const text = isCode ? (block as MarkedToken & { type: "code" }).text : block.raw;
     const parts = isCode ? text.split(/(?<=\n)/) : [...sentences.segment(text)].map(({ segment }) => segment);

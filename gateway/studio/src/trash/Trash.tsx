@@ -9,7 +9,7 @@ import { Pager } from "../ui/Pager.tsx";
 import { Await, Empty, ErrorNotice } from "../ui/states.tsx";
 import { Table } from "../ui/Table.tsx";
 import { useWorkspace } from "../workspace.ts";
-import { loadPage, rowsOf, takeOut, type Counts, type Item, type Row } from "./load.ts";
+import { loadPage, loadRun, restoreEach, rowsOf, takeOut, type Counts, type Item, type Row } from "./load.ts";
 
 function summarize(verb: string, { memories, links, turns, kept }: Counts): string {
     const parts = [memories && countMemories(memories), links && count(links, "link"), turns && count(turns, "turn")];
@@ -41,6 +41,7 @@ export function Trash({
         revision,
     );
     const [asking, setAsking] = useState<Item | "empty">();
+    const [run, setRun] = useState<Item[]>();
     const restoring = useAction();
     const canEmpty = canWrite && (isAdministrator || project === personalProject);
     const where = project ? `in “${projectName(project)}”` : "in all projects";
@@ -118,6 +119,10 @@ export function Trash({
                                                                 title: "Restore all that went with it",
                                                                 onSelect: () => setAsking(row[0]),
                                                             },
+                                                            row[0].kind === "memory" && {
+                                                                title: "Restore the notes deleted around it",
+                                                                onSelect: () => restoring.run(async () => setRun(await loadRun(project, row[0]))),
+                                                            },
                                                         ]}
                                                     />
                                                 </div>
@@ -142,6 +147,23 @@ export function Trash({
                 >
                     <p>Every deletion {where} becomes final. This cannot be undone.</p>
                     {!project && <p>That includes other people’s personal items, which are not listed here.</p>}
+                </FormDialog>
+            )}
+            {run && (
+                <FormDialog
+                    title={`Restore ${count(run.length, "note")}?`}
+                    submit="Restore them"
+                    onSubmit={async () => {
+                        await restoreEach(run.map(({ id }) => id));
+                        setRun(undefined);
+                        setCursors([]);
+                        changed(`Restored ${count(run.length, "note")}.`);
+                    }}
+                    onClose={() => setRun(undefined)}
+                >
+                    <p>
+                        <Author id={run[0]?.deleted_by ?? ""} /> deleted them one after another, from {formatTime(run.at(-1)?.deleted_at ?? "")} on.
+                    </p>
                 </FormDialog>
             )}
             {typeof asking === "object" && (

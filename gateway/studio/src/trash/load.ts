@@ -65,3 +65,29 @@ export async function* takeOut(
         after = step.next ?? undefined;
     } while (after);
 }
+
+export async function restoreEach(ids: string[]): Promise<void> {
+    for (const id of ids) await patiently(() => request("POST", "api/trash/restore", { body: { id } }));
+}
+
+/** Studio deletes a selection note by note, with less than this between two. */
+const RUN_GAP_MS = 60_000;
+const RUN_ITEMS_MAX = 20_000;
+const RUN_PAGE_SIZE = 200;
+
+/** The memories that one person deleted one after another with this item. */
+export async function loadRun(project: string, item: Item): Promise<Item[]> {
+    let run: Item[] = [];
+    let after: string | null | undefined;
+    for (let read = 0; after !== null && read < RUN_ITEMS_MAX; read += RUN_PAGE_SIZE) {
+        const page = await patiently(() => list(project, RUN_PAGE_SIZE, after));
+        for (const next of page.items.filter(({ kind, deleted_by }) => kind === "memory" && deleted_by === item.deleted_by)) {
+            const gap = Date.parse(run.at(-1)?.deleted_at ?? next.deleted_at) - Date.parse(next.deleted_at);
+            if (gap > RUN_GAP_MS && run.some(({ id }) => id === item.id)) return run;
+            if (gap > RUN_GAP_MS) run = [];
+            run.push(next);
+        }
+        after = page.next;
+    }
+    return run.some(({ id }) => id === item.id) ? run : [item];
+}

@@ -102,6 +102,8 @@ function element(token: MarkedToken, depth: number, matcher?: RegExp): Component
                 </table>
             );
         default:
+            // A converter parts the lines of a cell with this.
+            if (token.raw === "<br>") return <br />;
             return <span class="text">{token.raw}</span>;
     }
 }

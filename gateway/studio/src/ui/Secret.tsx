@@ -1,3 +1,4 @@
+import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { useAction } from "./async.ts";
 import { Dialog } from "./Dialog.tsx";
@@ -32,11 +33,12 @@ export function Copyable({ text }: { text: string }) {
     );
 }
 
-export function NewKey({ secret, onClose }: { secret: string; onClose: () => void }) {
+export function NewKey({ secret, onClose, children }: { secret: string; onClose: () => void; children?: ComponentChildren }) {
     return (
         <Dialog title="Key created" onClose={onClose}>
             <p>Copy the key now. It is not shown again.</p>
             <Copyable text={secret} />
+            {children}
             <div class="row end">
                 <button type="button" class="primary" onClick={onClose}>
                     Done

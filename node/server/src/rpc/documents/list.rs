@@ -76,7 +76,10 @@ fn pages_of(rows: TenantRows<'_>, source: &Source, now: Millis) -> ListSourcesRe
         reply.corrected.extend(corrected_pages(rows, source, now));
     }
     for (key, page) in inventory.pages {
+        let [first, last] = [page.sections.first(), page.sections.last()].map(|id| rows.memory(*id?));
         reply.pages.push(Page {
+            title: first.as_ref().zip(last.as_ref()).and_then(|(first, last)| title_of(&first.label, &last.label)).unwrap_or_default(),
+            author: first.map(|first| first.author.0).unwrap_or_default(),
             key,
             path: page.path,
             sections: count(page.sections.len()),
@@ -86,6 +89,12 @@ fn pages_of(rows: TenantRows<'_>, source: &Source, now: Millis) -> ListSourcesRe
     }
     reply.pages.sort_by(|a, b| a.path.cmp(&b.path));
     reply
+}
+
+/// A page's title is the heading above both its first section and its last.
+fn title_of(first: &str, last: &str) -> Option<String> {
+    let title = first.split(" › ").nth(1)?;
+    (last.split(" › ").nth(1) == Some(title)).then(|| title.to_owned())
 }
 
 fn sections_of(rows: TenantRows<'_>, source: &Source, page: u64, now: Millis) -> ListSourcesReply {
