@@ -132,7 +132,7 @@ groups:
         expr: |
           max by (site, name) (
             waggle_condition{severity="critical",name!~"replica_damaged|replicas_disagree|no_spare_node"}
-            or waggle_cause{severity="critical",name=~"certificate_expiring|backup_old"}
+            or waggle_cause{severity="critical",name=~"certificate_expiring|backup_old|archive_behind"}
           ) > 0
           unless on (site) ALERTS{alertname=~"Waggle(Outage|ShardWithoutLeader|ReplicaHalted|DiskStandsStill|DiskReserveReached)",alertstate="firing"}
         for: 4m

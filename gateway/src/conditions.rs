@@ -6,6 +6,7 @@ mod nodes;
 mod replicas;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -24,6 +25,7 @@ const CERTIFICATE_DEADLINE: i64 = 3 * Millis::DAY;
 const GATEWAY_SKEW_MAX: i64 = 60 * Millis::SECOND;
 /// Clocks that differ by less are not reported.
 const CLOCK_SKEW_MAX: i64 = 300 * Millis::SECOND;
+const SECOND_LOOK_AFTER: Duration = Duration::from_millis(700);
 /// A message names this many shards, and counts the rest.
 const NAMED_MAX: usize = 10;
 
@@ -86,6 +88,7 @@ kinds! {
     REPLICA_STALLED = "replica_stalled" Warning,
     UNDER_REPLICATED = "under_replicated" Warning,
     NODE_UNREACHABLE = "node_unreachable" Warning,
+    NODE_DRAINED = "node_drained" Warning,
     NODE_DAMAGED = "node_damaged" Warning,
     NODE_DEGRADED = "node_degraded" Warning,
     PEER_DISCONNECTED = "peer_disconnected" Warning,
@@ -196,6 +199,28 @@ fn shard_names(shards: &[u32]) -> String {
         0 => named.join(", "),
         more => format!("{} and {more} more", named.join(", ")),
     }
+}
+
+/// A transfer of leadership leaves a shard without a leader for a moment, so that counts only if a second look agrees.
+pub(crate) async fn statuses(app: &App, time_max: Duration) -> Vec<(NodeId, Option<wire::NodeStatusReply>)> {
+    let leaderless = |statuses: &Statuses| match app.cluster.known_placement() {
+        Some(placement) => nodes::stopped_shards(&Cluster { placement: &placement, statuses }).0,
+        None => Vec::new(),
+    };
+    let first = app.cluster.statuses(time_max).await;
+    let suspects = leaderless(&first);
+    // A node that does not answer has used the time up, and explains a missing leader.
+    if suspects.is_empty() || first.iter().any(|(_, status)| status.is_none()) {
+        return first;
+    }
+    tokio::time::sleep(SECOND_LOOK_AFTER).await;
+    let mut second = app.cluster.statuses(time_max).await;
+    let shards = second.iter_mut().flat_map(|(_, status)| status).flat_map(|status| &mut status.shards);
+    for shard in shards.filter(|shard| !suspects.contains(&shard.shard)) {
+        // It had a leader at the first look.
+        shard.is_led = true;
+    }
+    second
 }
 
 /// Critical ones first.

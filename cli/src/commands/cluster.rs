@@ -45,8 +45,11 @@ pub(crate) enum Verb {
 #[derive(clap::Args)]
 pub(crate) struct OperatorKey {
     /// The configuration file of a gateway.
-    #[arg(long, value_name = "FILE")]
-    config: PathBuf,
+    #[arg(long, value_name = "FILE", required_unless_present = "data")]
+    config: Option<PathBuf>,
+    /// The data directory of a running `waggle standalone` or `waggle dev`.
+    #[arg(long, value_name = "DIR", conflicts_with = "config")]
+    data: Option<PathBuf>,
     /// File to write the key to, readable only by its owner.
     #[arg(long, value_name = "FILE", default_value = "operator-key")]
     out: PathBuf,
@@ -112,8 +115,12 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
         Verb::Init(args) => init(&args),
         Verb::Bootstrap(args) => bootstrap::run(&args),
         Verb::OperatorKey(args) => {
-            let config = checked::gateway(&crate::config_file::load(&args.config))?;
-            roles::operator_key::run(&config, &args.cluster, &args.out)?;
+            if let Some(file) = &args.config {
+                let config = checked::gateway(&crate::config_file::load(file))?;
+                roles::operator_key::run(&config, &args.cluster, &args.out)?;
+            } else if let Some(root) = &args.data {
+                roles::operator_key::of_only_node(root, &args.out)?;
+            }
             let fields = json!({"operator_key_file": args.out});
             args.output.show(&fields, || {
                 format!(

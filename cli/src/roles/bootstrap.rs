@@ -50,6 +50,20 @@ impl Bootstrap<'_> {
         .await
     }
 
+    /// Whether somebody has revoked or rotated the key in a file. A file that cannot be read is reported when it is used.
+    pub(super) async fn has_ended(&mut self, file: &Path) -> Result<bool> {
+        let Some(key) = identity::read_key(file).ok().and_then(|text| ApiKeyText::parse(&text).ok()) else {
+            return Ok(false);
+        };
+        let request = FindKeyRequest {
+            key_id: key.kid().to_owned(),
+            any_replica: false,
+        };
+        let found = self.meta.find_key(request).await.context("look up the operator key")?;
+        let now = self.clock.wall().0;
+        Ok(found.into_inner().key.is_some_and(|info| info.revoked_at.is_some() || info.expires_at.is_some_and(|at| at <= now)))
+    }
+
     /// The tenant of `waggle dev`, and the key that it prints.
     pub(crate) async fn developer(&mut self, file: &Path, tenant: &str) -> Result<String> {
         self.tenant(tenant, "Development").await?;

@@ -57,6 +57,26 @@ pub(crate) fn run(config: &GatewayConfig, expected: &Expected, file: &Path) -> R
     })
 }
 
+/// For `waggle standalone` or `waggle dev`, which must be running on this directory.
+pub(crate) fn of_only_node(root: &Path, file: &Path) -> Result<()> {
+    let dir = identity::DataDir::new(root);
+    let settings = dir.config("standalone");
+    let mut environment = "dev".to_owned();
+    if settings.exists() {
+        waggle_config::checked::gateway(&crate::config_file::load(&settings))?.environment().clone_into(&mut environment);
+    }
+    dev::keep_files_private();
+    dev::runtime()?.block_on(async {
+        let channel = super::local_socket::connect(root).await?;
+        let mut bootstrap = Bootstrap {
+            meta: MetaServiceClient::new(channel).max_decoding_message_size(RPC_BYTES_MAX),
+            pepper: &identity::read_secret(&dir.pepper())?,
+            clock: &System::new(),
+        };
+        bootstrap.operator(file, &environment).await.map(drop)
+    })
+}
+
 /// Whether another node may do better.
 fn is_elsewhere(error: &anyhow::Error) -> bool {
     // What is wrong with a file or the pepper is so with every node.

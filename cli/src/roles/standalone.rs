@@ -179,9 +179,16 @@ async fn serve(
         node.finalize_later(backup.is_some()),
     );
     let (running, channel) = home.serve(node, drained.clone(), &tasks);
-    home.bootstrap(channel.clone(), &*clock)
-        .operator(&dir.operator_key(), config.environment())
-        .await?;
+    let mut bootstrap = home.bootstrap(channel.clone(), &*clock);
+    // Somebody has replaced that key with one that expires, and a restart must not undo that.
+    if bootstrap.has_ended(&dir.operator_key()).await? {
+        tracing::warn!(
+            "secrets/operator-key was revoked or rotated, and stays so; `waggle cluster operator-key --data {}` makes a key",
+            dir.root().display()
+        );
+    } else {
+        bootstrap.operator(&dir.operator_key(), config.environment()).await?;
+    }
     home.claimed.mark_started()?;
 
     let options = GatewayOptions {

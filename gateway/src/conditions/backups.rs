@@ -13,6 +13,7 @@ use crate::model::time;
 /// A daily backup may be two hours late.
 const BACKUP_AGE_MAX: i64 = 26 * 3_600 * Millis::SECOND;
 const ARCHIVE_AGE_MAX: i64 = 300 * Millis::SECOND;
+const ARCHIVE_DEADLINE: i64 = 3_600 * Millis::SECOND;
 
 pub(super) fn conditions(cluster: &Cluster<'_>, now: Millis) -> impl Iterator<Item = Condition> {
     let ages = [backup(cluster, now), archive(cluster, now)];
@@ -36,11 +37,15 @@ fn backup(cluster: &Cluster<'_>, now: Millis) -> Option<Condition> {
 
 fn archive(cluster: &Cluster<'_>, now: Millis) -> Option<Condition> {
     let until = cluster.findings().map(|(_, findings)| findings.archived_until).max()?;
+    // Whoever has gone over to daily backups loses no more than they chose to.
+    let last_base = cluster.findings().map(|(_, findings)| findings.last_backup_at).max()?;
+    let is_stopped = now.0 - until > ARCHIVE_DEADLINE && last_base - until <= ARCHIVE_DEADLINE;
     (until > 0 && now.0 - until > ARCHIVE_AGE_MAX).then(|| {
         ARCHIVE_BEHIND.with(
             format!("continuous backup has archived nothing after {}", time(until)),
             "check that `waggle backup create --follow` runs, and read its log",
         )
+        .critical_if(is_stopped)
     })
 }
 

@@ -1,11 +1,11 @@
 //! Conditions of the nodes: their disks, links, embedding service and release, and the calls that those stop.
 
-use waggle_domain::cluster::meta::{NodeId, ReplicaState};
+use waggle_domain::cluster::meta::{NodeId, NodeState, ReplicaState};
 use waggle_proto::wire;
 
 use super::{
-    Cluster, Condition, DISK_SLOW, DISK_SPACE_LOW, EMBEDDING_FAILING, NETWORK_SLOW, NODE_DEGRADED, NODE_UNREACHABLE,
-    SHARD_UNAVAILABLE, UPGRADE_UNFINISHED, WRITES_REFUSED, shard_names,
+    Cluster, Condition, DISK_SLOW, DISK_SPACE_LOW, EMBEDDING_FAILING, NETWORK_SLOW, NODE_DEGRADED, NODE_DRAINED, NODE_UNREACHABLE,
+    SHARD_UNAVAILABLE, UPGRADE_UNFINISHED, WRITES_REFUSED, has_state, shard_names,
 };
 
 /// For the fastest of the latest syncs or round trips.
@@ -43,6 +43,11 @@ pub(super) fn add_conditions(cluster: &Cluster<'_>, all: &mut Vec<Condition>) {
                     .on(node),
             );
         }
+    }
+    for drained in cluster.nodes().filter(|node| has_state(node, NodeState::Draining)) {
+        let message = format!("{} is drained, so it leads no shard and is never replaced", NodeId(drained.id));
+        let remedy = format!("when its maintenance is over, run `waggle nodes resume {}`", drained.id);
+        all.push(NODE_DRAINED.with(message, remedy));
     }
     all.extend(upgrade(cluster));
 }
@@ -118,8 +123,8 @@ fn slow_round_trip(cluster: &Cluster<'_>, node: u64) -> Option<u64> {
     fastest.filter(|millis| *millis >= SLOW_FROM_MS)
 }
 
-/// Shards that take no calls, or no writes, although a majority of their nodes answers.
-fn add_stopped_shards(cluster: &Cluster<'_>, all: &mut Vec<Condition>) {
+/// The shards that take no calls, and those that take no writes, although a majority of their nodes answers.
+pub(super) fn stopped_shards(cluster: &Cluster<'_>) -> (Vec<u32>, Vec<u32>) {
     let mut leaderless = Vec::new();
     let mut unwritable = Vec::new();
     for shard in &cluster.placement.shards {
@@ -153,6 +158,11 @@ fn add_stopped_shards(cluster: &Cluster<'_>, all: &mut Vec<Condition>) {
             leaderless.push(shard.shard);
         }
     }
+    (leaderless, unwritable)
+}
+
+fn add_stopped_shards(cluster: &Cluster<'_>, all: &mut Vec<Condition>) {
+    let (leaderless, unwritable) = stopped_shards(cluster);
     if !leaderless.is_empty() {
         let message = format!("no node leads {}", shard_names(&leaderless));
         all.push(SHARD_UNAVAILABLE.with(

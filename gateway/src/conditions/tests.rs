@@ -2,12 +2,15 @@ use super::*;
 
 const NOW: Millis = Millis(100 * Millis::DAY);
 
+/// The zone of a node that is drained.
+const DRAINED: &str = "drained";
+
 /// Nodes in these zones, of which the first three hold one shard. `change` edits what each answers.
 fn conditions(zones: &[&str], change: impl Fn(u64, &mut Option<wire::NodeFindings>)) -> Vec<Condition> {
     let node = |(id, zone): (u64, &&str)| wire::NodeInfo {
         id,
         zone: (*zone).to_owned(),
-        state: 1,
+        state: if *zone == DRAINED { NodeState::Draining.number().into() } else { 1 },
         ..Default::default()
     };
     let replicas = (1..=3).map(|id| wire::Replica { id, node: id, state: 2 }).collect();
@@ -83,6 +86,11 @@ fn a_cause_names_its_node_and_is_as_severe_as_its_consequences() {
 }
 
 #[test]
+fn a_drained_node_waits_for_the_operator() {
+    assert_eq!(names(&["a", "b", DRAINED], |_, _| ()), ["node_drained"]);
+}
+
+#[test]
 fn a_deadline_turns_a_warning_critical() {
     let with = |change: &dyn Fn(&mut wire::NodeFindings)| {
         shown(&["", "", ""], |_, found| change(found.as_mut().unwrap())).remove(0)
@@ -95,6 +103,10 @@ fn a_deadline_turns_a_warning_critical() {
     let old = NOW.0 - 2 * Millis::DAY;
     assert_eq!(backup(old, old), "critical backup_old ");
     assert_eq!(backup(old, NOW.0), "warning backup_old ");
+    let minutes_ago = |minutes: i64| NOW.0 - 60 * minutes * Millis::SECOND;
+    assert_eq!(backup(minutes_ago(90), minutes_ago(50)), "warning archive_behind ");
+    assert_eq!(backup(minutes_ago(90), minutes_ago(70)), "critical archive_behind ");
+    assert_eq!(backup(NOW.0, old), "warning archive_behind ");
     assert_eq!(backup(0, 0), "warning backup_missing ");
 }
 

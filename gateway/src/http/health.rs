@@ -196,7 +196,7 @@ fn active_format(placement: &wire::Placement) -> FormatVersion {
 }
 
 async fn status(State(app): State<Arc<App>>) -> Response<Body> {
-    let statuses = app.cluster.statuses(STATUS_TIME_MAX).await;
+    let statuses = conditions::statuses(&app, STATUS_TIME_MAX).await;
     let placement = app.cluster.known_placement();
     let unreached = unreached(placement.as_deref(), &statuses);
     let conditions = conditions::of(&app, &statuses);
@@ -264,7 +264,7 @@ async fn metrics_page(State(app): State<Arc<App>>) -> Response<Body> {
     let Some(handle) = &app.metrics else {
         return super::answer::not_found("");
     };
-    conditions::set_gauges(&conditions::of(&app, &app.cluster.statuses(SCRAPE_TIME_MAX).await));
+    conditions::set_gauges(&conditions::of(&app, &conditions::statuses(&app, SCRAPE_TIME_MAX).await));
     app.process.collect();
     metric::set_gauges();
     for set in ToolSet::SERVED {

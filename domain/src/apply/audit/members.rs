@@ -1,15 +1,20 @@
-//! The audit events of a policy that changes the members, names or states of projects. They name the project, as the policy itself does.
+//! The audit events of a policy that changes the administrators, or the members, names or states of projects. They name the person or the project,
+//! as the policy itself does.
 
 use std::collections::BTreeSet;
 
 use super::Writer;
+use crate::base::format::FormatVersion;
 use crate::base::time::Millis;
 use crate::governance::audit::{Activity, Chain, RESOURCE_IDS_MAX};
 use crate::governance::members::{Entry, Member};
+use crate::governance::policy::Policy;
 use crate::governance::projects::{Projects, path_of};
 use crate::state::command::{self, Command};
 use crate::state::tables::{ReadTables, Tables, typed};
 
+/// The setting that has the IDs of the people who were promoted.
+const ADMINISTRATORS: &str = "people.administrators";
 const MEMBERS_CHANGED: &str = "project.members.changed";
 const ACCESS_CHANGED: &str = "project.access.changed";
 /// Members of one event. More take further events, so that none goes unnamed.
@@ -20,9 +25,13 @@ pub(in crate::apply) fn activities(tables: &dyn ReadTables, command: &Command) -
     let Command::SetPolicy(tenant, policy) = command else {
         return Vec::new();
     };
-    let before = Projects::of_tenant(&typed::tenant_policy(tables, tenant));
+    let earlier = typed::tenant_policy(tables, tenant);
+    let before = Projects::of_tenant(&earlier);
     let after = Projects::of_tenant(policy);
     let mut activities = of_names_and_states(&before, &after);
+    if typed::format(tables) >= FormatVersion::NINTH {
+        activities.extend(of_administrators(&earlier, policy));
+    }
     let keys = BTreeSet::from_iter(
         before
             .entries()
@@ -51,6 +60,18 @@ pub(in crate::apply) fn activities(tables: &dyn ReadTables, command: &Command) -
                 activities.push(Activity::new(MEMBERS_CHANGED, action, "project").on([key]).on(some));
             }
         }
+    }
+    activities
+}
+
+fn of_administrators(before: &Policy, after: &Policy) -> Vec<Activity> {
+    let [old, new] = [before, after].map(|policy| {
+        let found = policy.find_texts(ADMINISTRATORS, "");
+        BTreeSet::from_iter(found.into_iter().flat_map(|(_, ids)| ids))
+    });
+    let mut activities = Vec::new();
+    for (event, people) in [("person.promoted", &new - &old), ("person.demoted", &old - &new)] {
+        activities.extend(people.into_iter().map(|id| Activity::new(event, "update", "person").on([id])));
     }
     activities
 }

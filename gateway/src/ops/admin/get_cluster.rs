@@ -102,7 +102,7 @@ impl Operation for ListConditions {
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
-        let conditions = conditions::of(cx.app, &cx.app.cluster.statuses(STATUS_TIME_MAX).await);
+        let conditions = conditions::of(cx.app, &conditions::statuses(cx.app, STATUS_TIME_MAX).await);
         Ok(Conditions { conditions }.into())
     }
 }
