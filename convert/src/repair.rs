@@ -1,7 +1,21 @@
 //! Rewrites an office file before anydoc reads it: what is hidden goes, and what anydoc would drop becomes plain text.
 
+mod diagrams;
 pub(crate) mod open_document;
 mod page_headers;
 pub(crate) mod sheets;
 pub(crate) mod slides;
 pub(crate) mod word;
+
+use roxmltree::Node;
+
+use crate::xml::Element as _;
+
+/// What shapes say by their places, such as a flowchart or a ring around an answer, is in none of their text.
+const HAS_DRAWING: &str =
+    "has a drawing whose arrows, marks and places were not read, so its text may be in another order";
+
+/// For the end of a line.
+fn is_arrow(end: Node<'_, '_>) -> bool {
+    !matches!(end.value("type"), "" | "none")
+}

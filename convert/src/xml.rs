@@ -110,7 +110,7 @@ pub(crate) fn tags<'a>(node: Node<'a, '_>) -> (&'a str, &'a str) {
     }
     let after_attributes = node
         .attributes()
-        .last()
+        .next_back()
         .map_or(node.range().start, |last| last.range().end);
     let skipped = after_attributes - node.range().start;
     let length = whole.get(skipped..).and_then(|rest| rest.find('>')).unwrap_or(0);

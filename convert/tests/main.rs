@@ -145,6 +145,33 @@ fn a_web_page_is_read_without_its_site() {
 }
 
 #[test]
+fn a_repeated_header_starts_a_table_and_a_tall_one_is_joined() {
+    let form = "<table><tr><td><b>Policy</b><td><b>Answer</b><tr><td>Is there one?<td>Yes\
+        <tr><td><b>Tools</b><td><b>Answer</b><tr><td>Any scanner?<td>No<tr><td><b>Total</b><td><b>1</b></table>";
+    let expected = "| **Policy** | **Answer** |\n|---|---|\n| Is there one? | Yes |\n\n\
+        | **Tools** | **Answer** |\n|---|---|\n| Any scanner? | No |\n| **Total** | **1** |\n";
+    assert_eq!(read("html", form).text, expected);
+    let tall = "<table><tr><td rowspan=3>Test<td colspan=2 rowspan=2>Tool<tr><tr><td>Yes-1<td>Manual-0<tr><td>Scan<td>1<td>0</table>";
+    assert_eq!(
+        read("html", tall).text,
+        "| Test | Tool: Yes-1 | Tool: Manual-0 |\n|---|---|---|\n| Scan | 1 | 0 |\n"
+    );
+}
+
+#[test]
+fn a_drawing_with_an_arrow_is_reported() {
+    let body = "<w:p><w:r><w:t>Start</w:t><w:drawing><a:tailEnd type='triangle'/></w:drawing></w:r></w:p>";
+    let converted = read("docx", files::word(body));
+    assert!(
+        converted
+            .report
+            .warnings
+            .iter()
+            .any(|warning| warning.contains("has a drawing"))
+    );
+}
+
+#[test]
 fn a_files_own_characters_are_no_markup() {
     let page = "<p># 1<br>---<p>&lt;!-- a --&gt; {% comment %} 2*3 &lt;b&gt; snake_case [a](b)";
     let expected = "\\# 1\n\\---\n\n<\\!-- a --> {\\% comment %} 2\\*3 \\<b> snake_case [a]\\(b)\n";

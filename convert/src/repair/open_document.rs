@@ -114,7 +114,8 @@ impl Text<'_> {
             "p" | "h" => node.descendants().any(hides_paragraph),
             "frame" | "note" => self.look(node).is_hidden == Some(true),
             // A variable that is set to be invisible.
-            _ => node.value("display") == "none",
+            "variable-set" | "variable-input" | "user-field-get" => node.value("display") == "none",
+            _ => false,
         };
         is_hidden.then_some("hidden_text")
     }

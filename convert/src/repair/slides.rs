@@ -4,6 +4,7 @@ use std::collections::HashSet;
 
 use roxmltree::Node;
 
+use super::{HAS_DRAWING, diagrams, is_arrow};
 use crate::package::Package;
 use crate::report::{Error, Report};
 use crate::styles::{Look, Position};
@@ -25,6 +26,7 @@ pub(crate) fn repair(package: &mut Package, report: &mut Report) -> Result<(), E
     let list = tree.root_element().find(&["sldIdLst"]).into_iter();
     let entries = list.flat_map(|list| list.children()).filter(Node::is_element);
     let mut done = HashSet::new();
+    let mut drawn = Vec::new();
     for (at, entry) in entries.enumerate() {
         let relation = relations.iter().find(|relation| relation.id == entry.relation());
         let Some(part) = relation.map(|relation| &relation.part).filter(|part| package.has(part)) else {
@@ -39,11 +41,16 @@ pub(crate) fn repair(package: &mut Package, report: &mut Report) -> Result<(), E
             label: format!("Slide {}", at + 1),
             is_hidden: matches!(tree.root_element().value("show"), "0" | "false"),
             is_notes: false,
+            has_notes: package.count(&package.related(part, "notesSlide")?, &["r"])? > 0,
             size,
             report,
         };
         slide.report.leave_out("hidden_slide", usize::from(slide.is_hidden));
         package.replace(part, slide.copy(tree.root_element()));
+        if !slide.is_hidden && has_drawing(tree.root()) {
+            drawn.push((at + 1).to_string());
+        }
+        diagrams::repair(package, part)?;
         slide.is_notes = true;
         for relation in package.relations(part)? {
             match relation.kind.as_str() {
@@ -55,7 +62,24 @@ pub(crate) fn repair(package: &mut Package, report: &mut Report) -> Result<(), E
             }
         }
     }
+    if !drawn.is_empty() {
+        report.warn(format!("{HAS_DRAWING}; see slide {}", drawn.join(", ")));
+    }
     Ok(())
+}
+
+/// Whether it has an arrow, or an empty shape that may ring a cell of its table.
+fn has_drawing(slide: Node<'_, '_>) -> bool {
+    let is_ring = |shape: Node<'_, '_>| {
+        shape.name() == "sp"
+            && shape.find(&["spPr", "noFill"]).is_some()
+            && shape.find(&["spPr", "ln", "solidFill"]).is_some()
+            && shape.words().trim().is_empty()
+    };
+    let has_arrow = slide
+        .descendants()
+        .any(|node| matches!(node.name(), "headEnd" | "tailEnd") && is_arrow(node));
+    has_arrow || (slide.has_descendant("tbl") && slide.descendants().any(is_ring))
 }
 
 fn number(node: Node<'_, '_>, attribute: &str) -> Option<i64> {
@@ -83,6 +107,7 @@ struct Slide<'a> {
     is_hidden: bool,
     /// The part that is being copied has the speaker's notes.
     is_notes: bool,
+    has_notes: bool,
     size: Option<(i64, i64)>,
     report: &'a mut Report,
 }
@@ -134,6 +159,12 @@ impl Slide<'_> {
                     title += &self.content(paragraph);
                 }
             }
+        }
+        // A slide without any text would be stored as its number.
+        let has_text =
+            !tree.words().trim().is_empty() || tree.has_descendant("graphicFrame") || tree.has_descendant("pic");
+        if !has_text && !self.has_notes {
+            return others;
         }
         new_shape("title", &title) + &others
     }

@@ -1,8 +1,10 @@
 //! Repairs a Word file.
 
+use std::collections::HashMap;
+
 use roxmltree::Node;
 
-use super::page_headers;
+use super::{HAS_DRAWING, diagrams, is_arrow, page_headers};
 use crate::package::Package;
 use crate::report::{Error, Report};
 use crate::styles::{Look, Position, Styles};
@@ -10,6 +12,8 @@ use crate::xml::{self, Element as _, Repair, escape, with_content};
 
 /// Each new element declares it, because a file may have chosen another prefix.
 const NAMESPACE: &str = r#"xmlns:w="http://schemas.openxmlformats.org/wordprocessingml/2006/main""#;
+/// A list has nine levels, and a few other settings.
+const LEVELS_READ_MAX: usize = 64;
 
 pub(crate) fn repair(package: &mut Package, report: &mut Report) -> Result<(), Error> {
     let main = package.main_part("word/document.xml")?;
@@ -18,6 +22,7 @@ pub(crate) fn repair(package: &mut Package, report: &mut Report) -> Result<(), E
     let mut word = Word {
         styles: styles(&package.text(&package.related(&main, "styles")?)?)?,
         opening: String::new(),
+        boxes: ticks_of_lists(&package.text(&package.related(&main, "numbering")?)?)?,
         report,
     };
     for kind in ["footnotes", "endnotes"] {
@@ -31,6 +36,7 @@ pub(crate) fn repair(package: &mut Package, report: &mut Report) -> Result<(), E
     for line in lines {
         word.opening += &format!("<w:p {NAMESPACE}>{}</w:p>", new_run(&line));
     }
+    diagrams::repair(package, &main)?;
     package.repair(&main, &mut word)
 }
 
@@ -41,6 +47,26 @@ fn styles(text: &str) -> Result<Styles, Error> {
         styles.add(style.value("styleId"), own_look(style), style.setting(&["basedOn"]));
     }
     Ok(styles)
+}
+
+fn ticks_of_lists(text: &str) -> Result<HashMap<(String, String), String>, Error> {
+    let tree = xml::parse(text)?;
+    let definitions = tree
+        .root_element()
+        .children()
+        .filter(|node| node.name() == "abstractNum");
+    let definitions = HashMap::<_, _>::from_iter(definitions.map(|node| (node.value("abstractNumId"), node)));
+    let mut ticks = HashMap::new();
+    for list in tree.root_element().children() {
+        let definition = definitions.get(list.setting(&["abstractNumId"]));
+        for level in definition.into_iter().flat_map(Node::children).take(LEVELS_READ_MAX) {
+            let bullet = own_look(level).shown(level.setting(&["lvlText"]));
+            if bullet.chars().count() == 1 && "☐❏❑❒□☑☒✓✔✗✘".contains(&bullet) {
+                ticks.insert((list.value("numId").to_owned(), level.value("ilvl").to_owned()), bullet);
+            }
+        }
+    }
+    Ok(ticks)
 }
 
 /// Of a run, a style, or the mark that ends a paragraph.
@@ -85,6 +111,8 @@ struct Word<'a> {
     styles: Styles,
     /// The paragraphs that go before the body.
     opening: String,
+    /// The bullets that are boxes or ticks, by their list and level.
+    boxes: HashMap<(String, String), String>,
     report: &'a mut Report,
 }
 
@@ -124,7 +152,12 @@ impl Word<'_> {
     }
 
     fn paragraph(&mut self, paragraph: Node<'_, '_>) -> String {
-        let mut content = String::new();
+        let [list, level] = ["numId", "ilvl"].map(|name| paragraph.setting(&["pPr", "numPr", name]).to_owned());
+        let tick = self
+            .boxes
+            .get(&(list, level))
+            .filter(|_| !paragraph.words().trim().is_empty());
+        let mut content = tick.map(|tick| new_run(&format!("{tick} "))).unwrap_or_default();
         // A text box can be anchored in the middle of a word, so it follows its paragraph.
         let mut boxes = String::new();
         for child in paragraph.children() {
@@ -176,6 +209,14 @@ impl Repair for Word<'_> {
             // A heading in a box is none for the text after that.
             "pStyle" | "outlineLvl" if node.ancestors().any(|outer| outer.name() == "txbxContent") => {
                 Some(String::new())
+            }
+            "headEnd" | "tailEnd" if is_arrow(node) => {
+                self.report.warn(HAS_DRAWING);
+                None
+            }
+            "stroke" if !node.value("endarrow").is_empty() => {
+                self.report.warn(HAS_DRAWING);
+                None
             }
             "altChunk" => {
                 self.report

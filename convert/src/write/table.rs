@@ -54,7 +54,16 @@ impl Writer<'_> {
             }
             return Ok(paragraphs);
         }
-        for rows in separate(self.rows(table)?) {
+        let mut all = self.rows(table)?;
+        // A row that only continues the cells above it says nothing new.
+        all.dedup_by(|row, above| {
+            !filled(row).is_empty()
+                && row
+                    .iter()
+                    .zip(above)
+                    .all(|(own, upper)| own.text.is_empty() || own.origin == upper.origin)
+        });
+        for rows in separate(all).into_iter().flat_map(at_further_headers) {
             let mut rows = without_idle_columns(&rows);
             let titles = count_titles(&rows);
             for title in rows.drain(..titles) {
@@ -129,6 +138,34 @@ fn separate(rows: Vec<Row>) -> Vec<Vec<Row>> {
     tables
 }
 
+/// A long form repeats its header with another title, in bold as the first one is. The rows below belong to that one.
+fn at_further_headers(rows: Vec<Row>) -> Vec<Vec<Row>> {
+    let is_bold = |row: &Row| {
+        let cells = filled(row);
+        cells.len() > 1
+            && cells
+                .iter()
+                .all(|slot| slot.text.starts_with("**") && slot.text.ends_with("**"))
+    };
+    let mut tables: Vec<Vec<Row>> = Vec::new();
+    for row in rows {
+        // A bold row of totals repeats no cell of the header.
+        let is_header = |table: &[Row]| {
+            let mut header = table.iter().find(|row| is_bold(row)).into_iter().flatten().zip(&row);
+            let follows_data = table.last().is_some_and(|last| !is_bold(last));
+            follows_data
+                && is_bold(&row)
+                && header
+                    .any(|(first, own)| !own.text.is_empty() && first.text == own.text && first.origin != own.origin)
+        };
+        match tables.last_mut() {
+            Some(table) if !is_header(table) => table.push(row),
+            _ => tables.push(vec![row]),
+        }
+    }
+    tables
+}
+
 /// Leaves out the columns that are empty, or only continue the cells of an earlier one.
 fn without_idle_columns(rows: &[Row]) -> Vec<Row> {
     let mut kept = vec![Row::new(); rows.len()];
@@ -171,7 +208,8 @@ fn divides(header: &[Slot], next: &[Slot]) -> bool {
             && !next[column].text.is_empty()
     };
     // Otherwise the second row has a name of its own, and is data.
-    let has_corner = header[0].origin == next[0].origin || header[0].text.is_empty() || next[0].text.is_empty();
+    let reaches_down = header.iter().zip(next).any(|(upper, own)| upper.origin == own.origin);
+    let has_corner = reaches_down || header[0].text.is_empty() || next[0].text.is_empty();
     (1..header.len()).any(is_divided) && (has_corner || !has_digits(next))
 }
 

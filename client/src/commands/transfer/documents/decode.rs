@@ -95,7 +95,8 @@ fn guess(bytes: &[u8]) -> Option<(&'static Encoding, String)> {
     let has_evidence = bytes.iter().filter(|byte| !byte.is_ascii()).count() >= EVIDENCE_BYTES_MIN;
     let is_western = strictly(WINDOWS_1252, bytes).is_some_and(|western| western == text);
     let is_binary = text.contains(|c: char| c.is_control() && !c.is_whitespace() && !"\u{1a}\u{1b}".contains(c));
-    ((has_evidence || is_western) && !is_binary).then_some((charset, text))
+    let named = if is_western { WINDOWS_1252 } else { charset };
+    ((has_evidence || is_western) && !is_binary).then_some((named, text))
 }
 
 #[cfg(test)]

@@ -8,6 +8,8 @@ use unicode_normalization::UnicodeNormalization as _;
 /// A page has columns of prose if this many lines have two runs of this many words.
 const PROSE_LINES_MIN: usize = 3;
 const PROSE_WORDS_MIN: usize = 5;
+/// With runs of this many, it may be a table of phrases or a narrow column beside a wide one.
+const DOUBTFUL_WORDS_MIN: usize = 3;
 /// Fewer spaces may be those of a justified line.
 const GAP: &str = "   ";
 /// Pages that a warning names.
@@ -29,7 +31,9 @@ pub(super) fn read(extract: impl Fn(Order) -> Result<String>, warnings: &mut Vec
     let mut pages = Vec::from_iter(layout.split_terminator('\u{c}').map(str::to_owned));
     let numbers = |is_wanted: fn(&str) -> bool| Vec::from_iter((0..pages.len()).filter(|at| is_wanted(&pages[*at])));
     let blank = numbers(|page| !page.contains(char::is_alphanumeric));
-    let prose = numbers(has_columns_of_prose);
+    let prose = numbers(|page| lines_with_two_runs(page, PROSE_WORDS_MIN) >= PROSE_LINES_MIN);
+    let mut mixed = numbers(|page| lines_with_two_runs(page, DOUBTFUL_WORDS_MIN) >= PROSE_LINES_MIN);
+    mixed.retain(|at| prose.binary_search(at).is_err());
     let (leftward, rightward): (Vec<usize>, Vec<usize>) =
         prose.iter().partition(|at| pages[**at].contains(is_right_to_left));
     for (order, wanted) in [(Order::Raw, rightward), (Order::Reading, leftward)] {
@@ -48,9 +52,15 @@ pub(super) fn read(extract: impl Fn(Order) -> Result<String>, warnings: &mut Vec
             named(&blank)
         ));
     }
+    if !mixed.is_empty() {
+        warnings.push(format!(
+            "has text beside text on {}, which was kept side by side like a table",
+            named(&mixed)
+        ));
+    }
     if !prose.is_empty() {
         warnings.push(format!(
-            "was read as columns of prose on {}, where a table loses its columns",
+            "was read as columns of prose on {}, where a table or a form loses its columns",
             named(&prose)
         ));
     }
@@ -70,12 +80,11 @@ fn named(pages: &[usize]) -> String {
     }
 }
 
-fn has_columns_of_prose(page: &str) -> bool {
-    let is_prose = |run: &&str| run.split_whitespace().count() >= PROSE_WORDS_MIN;
-    let lines = page
-        .lines()
-        .filter(|line| line.split("  ").filter(is_prose).count() >= 2);
-    lines.count() >= PROSE_LINES_MIN
+fn lines_with_two_runs(page: &str, words_min: usize) -> usize {
+    let is_prose = |run: &&str| run.split_whitespace().count() >= words_min;
+    page.lines()
+        .filter(|line| line.split("  ").filter(is_prose).count() >= 2)
+        .count()
 }
 
 fn is_right_to_left(character: char) -> bool {
