@@ -204,7 +204,13 @@ fn shard_names(shards: &[u32]) -> String {
 /// A transfer of leadership leaves a shard without a leader for a moment, so that counts only if a second look agrees.
 pub(crate) async fn statuses(app: &App, time_max: Duration) -> Vec<(NodeId, Option<wire::NodeStatusReply>)> {
     let leaderless = |statuses: &Statuses| match app.cluster.known_placement() {
-        Some(placement) => nodes::stopped_shards(&Cluster { placement: &placement, statuses }).0,
+        Some(placement) => {
+            nodes::stopped_shards(&Cluster {
+                placement: &placement,
+                statuses,
+            })
+            .0
+        }
         None => Vec::new(),
     };
     let first = app.cluster.statuses(time_max).await;
@@ -215,7 +221,10 @@ pub(crate) async fn statuses(app: &App, time_max: Duration) -> Vec<(NodeId, Opti
     }
     tokio::time::sleep(SECOND_LOOK_AFTER).await;
     let mut second = app.cluster.statuses(time_max).await;
-    let shards = second.iter_mut().flat_map(|(_, status)| status).flat_map(|status| &mut status.shards);
+    let shards = second
+        .iter_mut()
+        .flat_map(|(_, status)| status)
+        .flat_map(|status| &mut status.shards);
     for shard in shards.filter(|shard| !suspects.contains(&shard.shard)) {
         // It had a leader at the first look.
         shard.is_led = true;

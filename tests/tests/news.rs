@@ -130,17 +130,39 @@ async fn many_changes_are_one_line_whose_arguments_open_them() -> Result<()> {
     renewed.store("sales", "The export ran").await?;
 
     let news = ben.agent("query_graph", json!({"since": "1 day ago"})).await?;
-    assert!(news.contains("Hooli") && news.contains("changed: 12,") && news.contains("`by`"), "{news}");
-    let arguments = news.lines().find_map(|line| line.split_once("To list them: ")).map(|(_, json)| json);
-    let opened = ben.agent("query_graph", serde_json::from_str(arguments.unwrap_or_default())?).await?;
+    assert!(
+        news.contains("Hooli") && news.contains("changed: 12,") && news.contains("`by`"),
+        "{news}"
+    );
+    let arguments = news
+        .lines()
+        .find_map(|line| line.split_once("To list them: "))
+        .map(|(_, json)| json);
+    let opened = ben
+        .agent("query_graph", serde_json::from_str(arguments.unwrap_or_default())?)
+        .await?;
     assert_eq!(opened.matches("is open").count(), 12, "{opened}");
-    for (writer, reader, shown, left_out) in [("me", &ben, "Hooli", "export"), ("me", &sync, "export", "Hooli"), ("Sync", &ben, "export", "Hooli")] {
-        let own = reader.agent("query_graph", json!({"by": writer, "since": "1 day ago"})).await?;
+    for (writer, reader, shown, left_out) in [
+        ("me", &ben, "Hooli", "export"),
+        ("me", &sync, "export", "Hooli"),
+        ("Sync", &ben, "export", "Hooli"),
+    ] {
+        let own = reader
+            .agent("query_graph", json!({"by": writer, "since": "1 day ago"}))
+            .await?;
         assert!(own.contains(shown) && !own.contains(left_out), "{own}");
     }
 
-    let activity = ben.tool("timeline", json!({"activity": true, "fold": true, "limit": 3})).await?;
-    let counts = Vec::from_iter(activity["items"].as_array().into_iter().flatten().map(|item| item["count"].as_u64()));
+    let activity = ben
+        .tool("timeline", json!({"activity": true, "fold": true, "limit": 3}))
+        .await?;
+    let counts = Vec::from_iter(
+        activity["items"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .map(|item| item["count"].as_u64()),
+    );
     assert_eq!(counts, [None, Some(12), None], "{activity}");
     Ok(())
 }
@@ -153,22 +175,45 @@ async fn a_search_stays_in_a_place_and_offers_only_names_that_its_reader_may_see
     let ben = operator.issue("Ben", json!({"scopes": ALL})).await?;
     let cara = operator.issue("Cara", json!({})).await?;
     ben.set_members(json!({"name": "hr", "members": ["Ben"]})).await?;
-    for (project, channel, customer) in [("shop", "bug-kestrel", 17), ("shop", "bug-osprey", 42), ("hr", "bug-zebracorn", 99)] {
+    for (project, channel, customer) in [
+        ("shop", "bug-kestrel", 17),
+        ("shop", "bug-osprey", 42),
+        ("hr", "bug-zebracorn", 99),
+    ] {
         for speaker in ["Ana", "Ida", "Uwe"] {
-            ben.say(project, channel, &format!("{speaker}: The export crashes for customer {customer}, says {speaker}.")).await?;
+            ben.say(
+                project,
+                channel,
+                &format!("{speaker}: The export crashes for customer {customer}, says {speaker}."),
+            )
+            .await?;
         }
-        let files = json!([{"path": format!("{channel}/export.md"), "text": format!("The export writes {customer} files.")}]);
-        ben.call("POST /api/sources/import", json!({"project": project, "source": channel, "files": files})).await?;
+        let files =
+            json!([{"path": format!("{channel}/export.md"), "text": format!("The export writes {customer} files.")}]);
+        ben.call(
+            "POST /api/sources/import",
+            json!({"project": project, "source": channel, "files": files}),
+        )
+        .await?;
     }
     let ask = async |arguments| cara.agent("query_graph", arguments).await;
     let all = ask(json!({"query": "export crashes"})).await?;
     assert!(all.contains("in bug-kestrel") && all.contains("in bug-osprey"), "{all}");
     let channel = ask(json!({"query": "export", "in": "bug-kestrel"})).await?;
-    assert!(channel.contains("customer 17") && !channel.contains("customer 42") && !channel.contains("files"), "{channel}");
+    assert!(
+        channel.contains("customer 17") && !channel.contains("customer 42") && !channel.contains("files"),
+        "{channel}"
+    );
     let listed = ask(json!({"in": "Osprey"})).await?;
-    assert!(listed.contains("customer 42") && listed.contains("42 files") && !listed.contains("customer 17"), "{listed}");
+    assert!(
+        listed.contains("customer 42") && listed.contains("42 files") && !listed.contains("customer 17"),
+        "{listed}"
+    );
     let unknown = ask(json!({"query": "export", "in": "falcon"})).await?;
-    assert!(unknown.contains("bug-kestrel") && !unknown.contains("zebracorn") && !unknown.contains("customer"), "{unknown}");
+    assert!(
+        unknown.contains("bug-kestrel") && !unknown.contains("zebracorn") && !unknown.contains("customer"),
+        "{unknown}"
+    );
     assert_eq!(ask(json!({"query": "export", "in": "zebracorn"})).await?, unknown);
     Ok(())
 }

@@ -81,19 +81,38 @@ async fn a_revoked_operator_key_stays_so_and_a_promotion_names_its_person() -> R
     let folder = tempfile::tempdir()?;
     let (home, data) = (folder.path(), folder.path().join("data"));
     let start = |log: &str| {
-        let mut server = Server::start("standalone", &mut standalone(home, &data, "127.0.0.1:0")?, &home.join(log))?;
-        let url = server.logged("admin_url")?["admin_url"].as_str().context("the address")?.to_owned();
+        let server = Server::start(
+            "standalone",
+            &mut standalone(home, &data, "127.0.0.1:0")?,
+            &home.join(log),
+        )?;
+        let url = server.logged("admin_url")?["admin_url"]
+            .as_str()
+            .context("the address")?
+            .to_owned();
         anyhow::Ok((server, url))
     };
     let run = |url: &str, words: &str| {
-        let output = isolated(&workspace::binary()?, home).args(words.split(' ')).env("WAGGLE_ADMIN_URL", url).current_dir(home).output()?;
-        ensure!(output.status.success(), "{words}: {}", String::from_utf8_lossy(&output.stderr));
+        let output = isolated(&workspace::binary()?, home)
+            .args(words.split(' '))
+            .env("WAGGLE_ADMIN_URL", url)
+            .current_dir(home)
+            .output()?;
+        ensure!(
+            output.status.success(),
+            "{words}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
         Ok(String::from_utf8(output.stdout)?)
     };
     let (server, url) = start("first")?;
     let first = "--key-file data/secrets/operator-key";
     let keys: Value = serde_json::from_str(&run(&url, &format!("key list --tenant-id system --json {first}"))?)?;
-    let id = keys.pointer("/keys/0/key_id").or(keys.pointer("/0/key_id")).and_then(Value::as_str).context("a key")?;
+    let id = keys
+        .pointer("/keys/0/key_id")
+        .or(keys.pointer("/0/key_id"))
+        .and_then(Value::as_str)
+        .context("a key")?;
     run(&url, "cluster operator-key --data data --out second-key")?;
     run(&url, &format!("key revoke --api-key-id {id} --key-file second-key"))?;
     let revoked = std::fs::read(data.join("secrets/operator-key"))?;

@@ -52,7 +52,10 @@ impl Bootstrap<'_> {
 
     /// Whether somebody has revoked or rotated the key in a file. A file that cannot be read is reported when it is used.
     pub(super) async fn has_ended(&mut self, file: &Path) -> Result<bool> {
-        let Some(key) = identity::read_key(file).ok().and_then(|text| ApiKeyText::parse(&text).ok()) else {
+        let Some(key) = identity::read_key(file)
+            .ok()
+            .and_then(|text| ApiKeyText::parse(&text).ok())
+        else {
             return Ok(false);
         };
         let request = FindKeyRequest {
@@ -61,7 +64,10 @@ impl Bootstrap<'_> {
         };
         let found = self.meta.find_key(request).await.context("look up the operator key")?;
         let now = self.clock.wall().0;
-        Ok(found.into_inner().key.is_some_and(|info| info.revoked_at.is_some() || info.expires_at.is_some_and(|at| at <= now)))
+        Ok(found
+            .into_inner()
+            .key
+            .is_some_and(|info| info.revoked_at.is_some() || info.expires_at.is_some_and(|at| at <= now)))
     }
 
     /// The tenant of `waggle dev`, and the key that it prints.

@@ -63,7 +63,9 @@ pub(crate) fn of_only_node(root: &Path, file: &Path) -> Result<()> {
     let settings = dir.config("standalone");
     let mut environment = "dev".to_owned();
     if settings.exists() {
-        waggle_config::checked::gateway(&crate::config_file::load(&settings))?.environment().clone_into(&mut environment);
+        waggle_config::checked::gateway(&crate::config_file::load(&settings))?
+            .environment()
+            .clone_into(&mut environment);
     }
     dev::keep_files_private();
     dev::runtime()?.block_on(async {

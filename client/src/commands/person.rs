@@ -275,7 +275,10 @@ pub fn run(verb: &Verb) -> Result<()> {
             // Scripts read the table, so its columns stay.
             for person in &people {
                 if let Some(until) = invitations.get(&person.id) {
-                    print_error(&format!("note: {} has not accepted their invitation, which works until {until}", person.name));
+                    print_error(&format!(
+                        "note: {} has not accepted their invitation, which works until {until}",
+                        person.name
+                    ));
                 }
             }
             return Ok(());
@@ -381,9 +384,16 @@ fn list(client: &Client, tenant: &str) -> Result<(Value, Vec<Person>)> {
 
 /// When each pending invitation ends, by its person's ID. Empty for a caller who may not list keys.
 fn invitations(client: &Client, tenant: &str) -> std::collections::BTreeMap<String, String> {
-    let listed = client.get_all(&format!("/api/admin/keys?tenant_id={tenant}"), "keys").unwrap_or_default();
+    let listed = client
+        .get_all(&format!("/api/admin/keys?tenant_id={tenant}"), "keys")
+        .unwrap_or_default();
     let keys = listed["keys"].as_array().into_iter().flatten();
-    let invitation = |key: &Value| Some((key["person"]["id"].as_str()?.to_owned(), key["invited_until"].as_str()?.to_owned()));
+    let invitation = |key: &Value| {
+        Some((
+            key["person"]["id"].as_str()?.to_owned(),
+            key["invited_until"].as_str()?.to_owned(),
+        ))
+    };
     keys.filter_map(invitation).collect()
 }
 

@@ -41,11 +41,12 @@ fn archive(cluster: &Cluster<'_>, now: Millis) -> Option<Condition> {
     let last_base = cluster.findings().map(|(_, findings)| findings.last_backup_at).max()?;
     let is_stopped = now.0 - until > ARCHIVE_DEADLINE && last_base - until <= ARCHIVE_DEADLINE;
     (until > 0 && now.0 - until > ARCHIVE_AGE_MAX).then(|| {
-        ARCHIVE_BEHIND.with(
-            format!("continuous backup has archived nothing after {}", time(until)),
-            "check that `waggle backup create --follow` runs, and read its log",
-        )
-        .critical_if(is_stopped)
+        ARCHIVE_BEHIND
+            .with(
+                format!("continuous backup has archived nothing after {}", time(until)),
+                "check that `waggle backup create --follow` runs, and read its log",
+            )
+            .critical_if(is_stopped)
     })
 }
 

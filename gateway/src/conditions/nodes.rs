@@ -4,8 +4,8 @@ use waggle_domain::cluster::meta::{NodeId, NodeState, ReplicaState};
 use waggle_proto::wire;
 
 use super::{
-    Cluster, Condition, DISK_SLOW, DISK_SPACE_LOW, EMBEDDING_FAILING, NETWORK_SLOW, NODE_DEGRADED, NODE_DRAINED, NODE_UNREACHABLE,
-    SHARD_UNAVAILABLE, UPGRADE_UNFINISHED, WRITES_REFUSED, has_state, shard_names,
+    Cluster, Condition, DISK_SLOW, DISK_SPACE_LOW, EMBEDDING_FAILING, NETWORK_SLOW, NODE_DEGRADED, NODE_DRAINED,
+    NODE_UNREACHABLE, SHARD_UNAVAILABLE, UPGRADE_UNFINISHED, WRITES_REFUSED, has_state, shard_names,
 };
 
 /// For the fastest of the latest syncs or round trips.
@@ -45,7 +45,10 @@ pub(super) fn add_conditions(cluster: &Cluster<'_>, all: &mut Vec<Condition>) {
         }
     }
     for drained in cluster.nodes().filter(|node| has_state(node, NodeState::Draining)) {
-        let message = format!("{} is drained, so it leads no shard and is never replaced", NodeId(drained.id));
+        let message = format!(
+            "{} is drained, so it leads no shard and is never replaced",
+            NodeId(drained.id)
+        );
         let remedy = format!("when its maintenance is over, run `waggle nodes resume {}`", drained.id);
         all.push(NODE_DRAINED.with(message, remedy));
     }

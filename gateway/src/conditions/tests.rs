@@ -10,7 +10,11 @@ fn conditions(zones: &[&str], change: impl Fn(u64, &mut Option<wire::NodeFinding
     let node = |(id, zone): (u64, &&str)| wire::NodeInfo {
         id,
         zone: (*zone).to_owned(),
-        state: if *zone == DRAINED { NodeState::Draining.number().into() } else { 1 },
+        state: if *zone == DRAINED {
+            NodeState::Draining.number().into()
+        } else {
+            1
+        },
         ..Default::default()
     };
     let replicas = (1..=3).map(|id| wire::Replica { id, node: id, state: 2 }).collect();

@@ -264,7 +264,10 @@ async fn metrics_page(State(app): State<Arc<App>>) -> Response<Body> {
     let Some(handle) = &app.metrics else {
         return super::answer::not_found("");
     };
-    conditions::set_gauges(&conditions::of(&app, &conditions::statuses(&app, SCRAPE_TIME_MAX).await));
+    conditions::set_gauges(&conditions::of(
+        &app,
+        &conditions::statuses(&app, SCRAPE_TIME_MAX).await,
+    ));
     app.process.collect();
     metric::set_gauges();
     for set in ToolSet::SERVED {

@@ -270,11 +270,15 @@ async fn lines(cx: &Context<'_>, mut found: wire::ReplayReply, threads: Vec<wire
         .entries
         .retain(|entry| !(entry.text.is_empty() && entry.error.is_empty()));
     let own = found.entries.iter().filter(|entry| !entry.neighbour);
-    let centres = Vec::from_iter(own.map(|entry| (entry.scope.clone().unwrap_or_default().session_id, entry.turn_index)));
+    let centres =
+        Vec::from_iter(own.map(|entry| (entry.scope.clone().unwrap_or_default().session_id, entry.turn_index)));
     found.entries.sort_by_cached_key(|entry| {
         let session = entry.scope.as_ref().map_or("", |scope| &scope.session_id);
         let near = centres.iter().filter(|(own, _)| own == session);
-        (entry.neighbour, near.map(|(_, index)| index.abs_diff(entry.turn_index)).min())
+        (
+            entry.neighbour,
+            near.map(|(_, index)| index.abs_diff(entry.turn_index)).min(),
+        )
     });
     let memory = found.memory.filter(|memory| {
         memory.state != "current"

@@ -152,14 +152,22 @@ pub(super) async fn authors_of(
 }
 
 /// The authors of the first people and services whose name and ID match.
-pub(super) async fn authors_named(cx: &Context<'_>, matches: impl Fn(&str, &str) -> bool) -> Result<Vec<String>, Fault> {
+pub(super) async fn authors_named(
+    cx: &Context<'_>,
+    matches: impl Fn(&str, &str) -> bool,
+) -> Result<Vec<String>, Fault> {
     const PAGES_MAX: usize = 10;
     const PEOPLE_MAX: usize = 8;
     let mut people = Vec::new();
     let mut after = None;
     for _ in 0..PAGES_MAX {
         let found = page(cx, after).await?;
-        people.extend(found.people.into_iter().filter(|person| matches(&person.name, &person.id)));
+        people.extend(
+            found
+                .people
+                .into_iter()
+                .filter(|person| matches(&person.name, &person.id)),
+        );
         after = found.next;
         if after.is_none() {
             break;

@@ -227,9 +227,15 @@ impl Operation for QueryGraph {
             let what = "`in` and `by` work once the cluster's nodes have been upgraded; search without them";
             return Err(Fault::validation("format_version", what));
         }
-        let has_period = found.interpreted.as_ref().is_some_and(|read| read.period_from.or(read.period_to).is_some());
+        let has_period = found
+            .interpreted
+            .as_ref()
+            .is_some_and(|read| read.period_from.or(read.period_to).is_some());
         let mut names_arguments = compact && has_period && !found.is_news && !is_narrowed;
-        if compact && !is_narrowed && let Some(listed) = Box::pin(super::work_of::find(cx, &request, &found)).await? {
+        if compact
+            && !is_narrowed
+            && let Some(listed) = Box::pin(super::work_of::find(cx, &request, &found)).await?
+        {
             found = listed;
             names_arguments = true;
         }

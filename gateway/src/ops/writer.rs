@@ -15,7 +15,10 @@ pub(super) async fn named(cx: &Context<'_>, name: &str) -> Result<Option<wire::W
     }
     // An application's keys speak for all of its end users, who learn no employee's name.
     if cx.caller.identity.end_user.is_some() {
-        return Err(Fault::validation("by", "an end user's search has no writers; leave it out"));
+        return Err(Fault::validation(
+            "by",
+            "an end user's search has no writers; leave it out",
+        ));
     }
     if name.eq_ignore_ascii_case(CALLER) {
         let person = cx.caller.identity.owner.as_ref().map(|owner| owner.id.clone());
@@ -29,7 +32,8 @@ pub(super) async fn named(cx: &Context<'_>, name: &str) -> Result<Option<wire::W
     // A line adds the start of an ID to a name that two people have.
     let with_id = name.strip_suffix(')').and_then(|rest| rest.rsplit_once(" ("));
     let is_exact = |other: &str, id: &str| {
-        other.to_lowercase() == name.to_lowercase() || with_id.is_some_and(|(own, start)| own == other && id.starts_with(start))
+        other.to_lowercase() == name.to_lowercase()
+            || with_id.is_some_and(|(own, start)| own == other && id.starts_with(start))
     };
     let mut authors = authors_named(cx, is_exact).await?;
     let words = word_terms(name);

@@ -63,7 +63,8 @@ impl Import<'_> {
         matching.match_unchanged();
     }
 
-    /// Many folders have a `README.md`. Another source's page is this one only if they share a sentence, or the erased section's heading.
+    /// Many folders have a `README.md`. Another source's page is this one if they share a sentence or the erased section's heading, or if
+    /// nothing else of it is left to compare.
     fn is_same_page(&self, key: SectionKey, row: &SectionRow, units: &Units) -> bool {
         let own = BTreeSet::from_iter(units.all.iter().map(|unit| short_words(unit.short)));
         let rows = self
@@ -71,7 +72,7 @@ impl Import<'_> {
             .first_sections(key.project, Some(key.source), Some(key.page), usize::MAX);
         let mut theirs = rows.iter().flat_map(|(_, row)| &row.place.units);
         let has_heading = row.place.heading != heading_of("") && units.headings.contains(&row.place.heading);
-        !self.has_format_9() || has_heading || theirs.any(|short| own.contains(&short_words(*short)))
+        !self.has_format_9() || rows.len() <= 1 || has_heading || theirs.any(|short| own.contains(&short_words(*short)))
     }
 
     /// Withholds what the file still has of each erased section that it has changed.

@@ -136,7 +136,10 @@ fn a_table_in_markdown_keeps_its_merged_cells_and_strikes_across_a_blank_line() 
 #[test]
 fn a_section_of_a_pdf_names_its_page_and_keeps_its_columns() {
     let text = "Ask early.\n\u{c}\u{c}         Car   Phone\nJunior         20\n\u{c}";
-    let expected = ["a.pdf › Page 1\nAsk early.", "a.pdf › Page 3\n         Car   Phone\nJunior         20"];
+    let expected = [
+        "a.pdf › Page 1\nAsk early.",
+        "a.pdf › Page 3\n         Car   Phone\nJunior         20",
+    ];
     assert_eq!(sections("a.pdf", text), expected);
 }
 

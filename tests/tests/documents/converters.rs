@@ -134,7 +134,9 @@ async fn a_table_keeps_its_header_and_a_footnote_its_heading() -> Result<()> {
         expected.push(format!("{file} › Lunch\n| City | Rate |\n|---|---|\n| Oslo | 90 |"));
     }
     office.import("wiki").await?;
-    assert_eq!(office.texts().await?, expected);
+    // One of the two has a bold header.
+    let texts = Vec::from_iter(office.texts().await?.iter().map(|text| text.replace("**", "")));
+    assert_eq!(texts, expected);
     Ok(())
 }
 
@@ -147,10 +149,16 @@ async fn a_folders_new_kinds_are_read_only_on_request() -> Result<()> {
     let run = async |options: &str| attempt(office.waggle(&office.cara, &format!("{IMPORT} {options}"))?).await;
     let (code, report, _) = run("wiki").await?;
     let skipped = report["skipped"].to_string();
-    assert!(code == 0 && skipped.contains("--include csv") && skipped.contains("save it as .docx"), "{report}");
+    assert!(
+        code == 0 && skipped.contains("--include csv") && skipped.contains("save it as .docx"),
+        "{report}"
+    );
     assert_eq!(office.texts().await?.len(), 1);
 
-    let expected = ["a.md\nLunch is at noon.", "pay.csv\n| Role | Pay |\n|---|---|\n| Köchin | 90 |"];
+    let expected = [
+        "a.md\nLunch is at noon.",
+        "pay.csv\n| Role | Pay |\n|---|---|\n| Köchin | 90 |",
+    ];
     let (_, report, _) = run("--include csv,vtt wiki").await?;
     assert!(report["warnings"].to_string().contains("windows-1252"), "{report}");
     assert_eq!(office.texts().await?, expected);
@@ -168,7 +176,10 @@ async fn a_swollen_file_is_refused_under_the_memory_limit() -> Result<()> {
     let row = format!("<row>{}</row>", "<c t='s'><v>0</v></c>".repeat(100));
     let mut archive = zip::ZipWriter::new(Cursor::new(Vec::new()));
     for (name, xml) in [
-        ("workbook.xml", format!("<workbook {space} xmlns:r='{kinds}'><sheets><sheet name='A' r:id='a'/></sheets></workbook>")),
+        (
+            "workbook.xml",
+            format!("<workbook {space} xmlns:r='{kinds}'><sheets><sheet name='A' r:id='a'/></sheets></workbook>"),
+        ),
         (
             "_rels/workbook.xml.rels",
             format!(
@@ -176,8 +187,17 @@ async fn a_swollen_file_is_refused_under_the_memory_limit() -> Result<()> {
                  <Relationship Id='a' Type='{kinds}/worksheet' Target='a.xml'/></Relationships>"
             ),
         ),
-        ("sharedStrings.xml", format!("<sst {space}><si><t>{}</t></si></sst>", "a".repeat(1 << 20))),
-        ("a.xml", format!("<worksheet {space}><sheetData>{}</sheetData></worksheet>", row.repeat(30))),
+        (
+            "sharedStrings.xml",
+            format!("<sst {space}><si><t>{}</t></si></sst>", "a".repeat(1 << 20)),
+        ),
+        (
+            "a.xml",
+            format!(
+                "<worksheet {space}><sheetData>{}</sheetData></worksheet>",
+                row.repeat(30)
+            ),
+        ),
     ] {
         archive.start_file(format!("xl/{name}"), zip::write::SimpleFileOptions::default())?;
         archive.write_all(xml.as_bytes())?;
@@ -186,7 +206,10 @@ async fn a_swollen_file_is_refused_under_the_memory_limit() -> Result<()> {
     office.write("wiki/a.md", "Lunch is at noon.")?;
     office.write("wiki/swollen.xlsx", archive.finish()?.into_inner())?;
     let (code, report, _) = attempt(office.waggle(&office.cara, &format!("{IMPORT} --include xlsx wiki"))?).await?;
-    assert!(code != 0 && report["skipped"].to_string().contains("MiB of memory"), "{report}");
+    assert!(
+        code != 0 && report["skipped"].to_string().contains("MiB of memory"),
+        "{report}"
+    );
     assert_eq!(office.texts().await?, ["a.md\nLunch is at noon."]);
     Ok(())
 }

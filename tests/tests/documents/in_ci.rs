@@ -18,7 +18,10 @@ async fn a_job_keeps_a_restricted_handbook_and_prints_none_of_it() -> Result<()>
         .ben
         .call("POST /api/admin/projects", json!({"changes": changes}))
         .await?;
-    for words in ["init -q", "remote add origin https://git.example/acme/docs.git"] {
+    for words in [
+        "init -q wiki",
+        "-C wiki remote add origin https://git.example/acme/docs.git",
+    ] {
         ensure!(office.command("git", words).status().await?.success());
     }
     office.write("wiki/pay.md", "# Pay\n\nWelders get 40 an hour.\n")?;
@@ -27,7 +30,12 @@ async fn a_job_keeps_a_restricted_handbook_and_prints_none_of_it() -> Result<()>
     office.ben.tool("update_node", edit).await?;
 
     office.write("wiki/pay.md", "# Pay\n\nWelders get 45 an hour.\n")?;
-    let (code, report, errors) = attempt(office.waggle(&job, &format!("{IMPORT} wiki"))?).await?;
+    let in_checkout = async |words: &str| {
+        let mut command = office.waggle(&job, words)?;
+        command.current_dir(office.path("wiki"));
+        attempt(command).await
+    };
+    let (code, report, errors) = in_checkout(&format!("{IMPORT} .")).await?;
     assert_eq!(
         (code, &report["conflicts"][0]["reason"]),
         (0, &json!("correction_ended")),
@@ -37,9 +45,9 @@ async fn a_job_keeps_a_restricted_handbook_and_prints_none_of_it() -> Result<()>
     assert_eq!(office.texts().await?, ["pay.md › Pay\nWelders get 45 an hour."]);
     assert!(!office.cara.finds("welders", "45 an hour").await?);
 
-    let (_, listed, _) = attempt(office.waggle(&job, "memory list")?).await?;
+    let (_, listed, _) = in_checkout("memory list").await?;
     assert!(!listed.to_string().contains("Welders"), "{listed}");
-    let (code, _, errors) = attempt(office.waggle(&job, "source remove wiki --project handbook")?).await?;
+    let (code, _, errors) = in_checkout("source remove wiki --project handbook").await?;
     assert_eq!((code, office.texts().await?.len()), (0, 0), "{errors}");
     Ok(())
 }

@@ -71,7 +71,11 @@ fn of_administrators(before: &Policy, after: &Policy) -> Vec<Activity> {
     });
     let mut activities = Vec::new();
     for (event, people) in [("person.promoted", &new - &old), ("person.demoted", &old - &new)] {
-        activities.extend(people.into_iter().map(|id| Activity::new(event, "update", "person").on([id])));
+        activities.extend(
+            people
+                .into_iter()
+                .map(|id| Activity::new(event, "update", "person").on([id])),
+        );
     }
     activities
 }

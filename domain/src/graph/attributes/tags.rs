@@ -182,7 +182,9 @@ pub fn is_of_document(tag: &str) -> bool {
 /// The path of the page that it names.
 #[doc(hidden)]
 pub fn document(tag: &str) -> Option<&str> {
-    extension::parse(tag).filter(|(key, _)| *key == DOCUMENT).map(|(_, path)| path)
+    extension::parse(tag)
+        .filter(|(key, _)| *key == DOCUMENT)
+        .map(|(_, path)| path)
 }
 
 /// What a line keeps in another scope: its origin, its categories and its pin.

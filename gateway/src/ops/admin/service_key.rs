@@ -38,8 +38,12 @@ impl Operation for CreateServiceKey {
         }
         if self.require_new_name && self.key.person.is_none() {
             let wanted = self.key.name.0.trim().to_lowercase();
-            if !authors_named(cx, |name, _| name.to_lowercase() == wanted).await?.is_empty() {
-                let what = "a service or a person has this name already; renew that service's key, or choose another name";
+            if !authors_named(cx, |name, _| name.to_lowercase() == wanted)
+                .await?
+                .is_empty()
+            {
+                let what =
+                    "a service or a person has this name already; renew that service's key, or choose another name";
                 return Err(Fault::validation("name", what));
             }
         }

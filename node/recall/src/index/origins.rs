@@ -22,13 +22,23 @@ pub(crate) struct Origin<'a> {
 
 impl TenantIndex {
     /// Visits all that passes a filter.
-    pub(crate) fn visit_origins(&self, filter: &Filter, permissions: Option<&Permissions>, mut visit: impl FnMut(Origin<'_>)) {
+    pub(crate) fn visit_origins(
+        &self,
+        filter: &Filter,
+        permissions: Option<&Permissions>,
+        mut visit: impl FnMut(Origin<'_>),
+    ) {
         self.with_segments(|segments| {
             for index in segments {
                 let (columns, names) = (&index.columns, &index.names);
-                let passing = Compiled::new(filter, names).permitted(permissions, names).passing(index);
+                let passing = Compiled::new(filter, names)
+                    .permitted(permissions, names)
+                    .passing(index);
                 for slot in each_bit(&passing).map(|slot| slot as usize) {
-                    let pages = columns.tags(slot).iter().filter_map(|tag| tags::document(names.tags.name(*tag)));
+                    let pages = columns
+                        .tags(slot)
+                        .iter()
+                        .filter_map(|tag| tags::document(names.tags.name(*tag)));
                     visit(Origin {
                         item: columns.item[slot],
                         at: columns.when[slot],

@@ -62,7 +62,11 @@ pub(super) fn of_best(cx: &Context<'_>, entries: &[Entry]) -> Vec<Thread> {
             Body::Turn(hit, _) if shown.contains(&hit.turn.id) => 0,
             // Its mark is on the entry, which a thread would replace.
             Body::Turn(hit, _) if !entry.possibly_outdated && !hit.superseded && is_shown_for(cx, hit.turn.id) => {
-                let own_room = if is_further { DEFAULT_BYTES / ONE_IN } else { bytes_max(cx) };
+                let own_room = if is_further {
+                    DEFAULT_BYTES / ONE_IN
+                } else {
+                    bytes_max(cx)
+                };
                 let turns = around(cx, hit.turn.id, room.min(own_room), &shown);
                 let bytes = turns.iter().map(size).sum();
                 shown.extend(turns.iter().map(|one| one.turn.id));

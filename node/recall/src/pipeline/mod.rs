@@ -152,7 +152,9 @@ pub fn recall_with_threads(source: Source<'_>, request: &Request) -> (Recall, Ve
         found.answer.counts.removed_closed += usize::from(items.iter().any(is_readable));
         let of_limits = request.narrowing.as_ref().and_then(|narrowing| narrowing.explain());
         let of_scope = empty::unknown_project(cx.rows, &request.scope.project);
-        empty = of_limits.filter(|_| of_scope.is_none()).or_else(|| Some(empty::explain(&cx, &found.answer)));
+        empty = of_limits
+            .filter(|_| of_scope.is_none())
+            .or_else(|| Some(empty::explain(&cx, &found.answer)));
         closest = select::closest(&cx, candidates::closest(&cx, &mut found.answer));
     }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use waggle_domain::base::id::{Item, Principal};
 use waggle_domain::base::scope::name_key;
-use waggle_domain::graph::record::RecordKey;
+use waggle_domain::federation::RecordKey;
 
 use super::Source;
 use super::empty::Empty;
@@ -68,29 +68,48 @@ impl Narrowing {
             wanted = Some(names);
         }
         let name = writer.as_ref().map(|writer| name_key(&writer.name)).unwrap_or_default();
-        let authors = HashSet::<&str>::from_iter(writer.iter().flat_map(|writer| &writer.authors).map(|author| author.0.as_str()));
+        let authors = HashSet::<&str>::from_iter(
+            writer
+                .iter()
+                .flat_map(|writer| &writer.authors)
+                .map(|author| author.0.as_str()),
+        );
         let mut speakers = HashMap::new();
         let mut turns = Vec::new();
-        source.index.read().visit_origins(&filter, cx.rows.permissions(), |origin| {
-            if wanted.as_ref().is_some_and(|names| !names.contains(place_of(&origin))) {
-                return;
-            }
-            if !origin.speaker.is_empty() && !speakers.contains_key(origin.speaker) {
-                speakers.insert(origin.speaker.to_owned(), !name.is_empty() && words(&name).is_subset(&words(origin.speaker)));
-            }
-            let is_named = (!name.is_empty() && origin.agent_key == name) || speakers.get(origin.speaker) == Some(&true);
-            match origin.item {
-                _ if writer.is_none() || is_named || authors.contains(origin.author) => _ = narrowing.items.insert(origin.item),
-                Item::Turn(id) if !authors.is_empty() => turns.push((Reverse(origin.at), id)),
-                _ => {}
-            }
-        });
+        source
+            .index
+            .read()
+            .visit_origins(&filter, cx.rows.permissions(), |origin| {
+                if wanted.as_ref().is_some_and(|names| !names.contains(place_of(&origin))) {
+                    return;
+                }
+                if !origin.speaker.is_empty() && !speakers.contains_key(origin.speaker) {
+                    speakers.insert(
+                        origin.speaker.to_owned(),
+                        !name.is_empty() && words(&name).is_subset(&words(origin.speaker)),
+                    );
+                }
+                let is_named =
+                    (!name.is_empty() && origin.agent_key == name) || speakers.get(origin.speaker) == Some(&true);
+                match origin.item {
+                    _ if writer.is_none() || is_named || authors.contains(origin.author) => {
+                        _ = narrowing.items.insert(origin.item)
+                    }
+                    Item::Turn(id) if !authors.is_empty() => turns.push((Reverse(origin.at), id)),
+                    _ => {}
+                }
+            });
         turns.sort_unstable();
         let period_start = cx.filter.period.map_or(i64::MIN, |(from, _)| from.0);
-        narrowing.is_cut = turns.get(TURNS_READ_MAX).is_some_and(|(Reverse(at), _)| *at >= period_start);
+        narrowing.is_cut = turns
+            .get(TURNS_READ_MAX)
+            .is_some_and(|(Reverse(at), _)| *at >= period_start);
         for (_, id) in turns.into_iter().take(TURNS_READ_MAX) {
             // A peer names its own authors, who may be spelled like this site's.
-            if let Some(turn) = cx.rows.turn_row(id).filter(|turn| authors.contains(turn.author.0.as_str()))
+            if let Some(turn) = cx
+                .rows
+                .turn_row(id)
+                .filter(|turn| authors.contains(turn.author.0.as_str()))
                 && cx.rows.origin_site(RecordKey::Turn(id), &turn.author).is_none()
             {
                 narrowing.items.insert(Item::Turn(id));
@@ -112,7 +131,11 @@ impl Narrowing {
 }
 
 fn place_of<'a>(origin: &Origin<'a>) -> &'a str {
-    if origin.page.is_empty() { origin.session } else { origin.page }
+    if origin.page.is_empty() {
+        origin.session
+    } else {
+        origin.page
+    }
 }
 
 fn words(name: &str) -> BTreeSet<String> {
@@ -135,19 +158,22 @@ struct Places(BTreeMap<String, Place>);
 impl Places {
     fn of(cx: &Context<'_>, filter: &Filter) -> Self {
         let mut all = BTreeMap::<String, Place>::new();
-        cx.source.index.read().visit_origins(filter, cx.rows.permissions(), |origin| {
-            let name = place_of(&origin);
-            if !name.is_empty() && !all.contains_key(name) {
-                all.insert(name.to_owned(), Place::default());
-            }
-            let Some(place) = all.get_mut(name) else { return };
-            place.items += 1;
-            place.is_page |= !origin.page.is_empty();
-            if place.speaker.is_empty() {
-                origin.speaker.clone_into(&mut place.speaker);
-            }
-            place.is_group |= !origin.speaker.is_empty() && origin.speaker != place.speaker;
-        });
+        cx.source
+            .index
+            .read()
+            .visit_origins(filter, cx.rows.permissions(), |origin| {
+                let name = place_of(&origin);
+                if !name.is_empty() && !all.contains_key(name) {
+                    all.insert(name.to_owned(), Place::default());
+                }
+                let Some(place) = all.get_mut(name) else { return };
+                place.items += 1;
+                place.is_page |= !origin.page.is_empty();
+                if place.speaker.is_empty() {
+                    origin.speaker.clone_into(&mut place.speaker);
+                }
+                place.is_group |= !origin.speaker.is_empty() && origin.speaker != place.speaker;
+            });
         Self(all)
     }
 
@@ -164,7 +190,11 @@ impl Places {
         if !exact.is_empty() || wanted.is_empty() {
             return exact;
         }
-        self.0.keys().filter(|name| shared_words(name, &wanted) == wanted.len()).cloned().collect()
+        self.0
+            .keys()
+            .filter(|name| shared_words(name, &wanted) == wanted.len())
+            .cloned()
+            .collect()
     }
 
     /// The nearest names first, and then the largest. A chat's name is a random ID, and a folder stands for its pages.
@@ -172,12 +202,19 @@ impl Places {
         let wanted = words(given);
         let mut sizes = BTreeMap::<&str, usize>::new();
         for (name, place) in self.0.iter().filter(|(_, place)| place.is_page || place.is_group) {
-            let folder = name.find('/').filter(|_| place.is_page && shared_words(name, &wanted) == 0);
-            *sizes.entry(folder.and_then(|end| name.get(..=end)).unwrap_or(name)).or_default() += place.items;
+            let folder = name
+                .find('/')
+                .filter(|_| place.is_page && shared_words(name, &wanted) == 0);
+            *sizes
+                .entry(folder.and_then(|end| name.get(..=end)).unwrap_or(name))
+                .or_default() += place.items;
         }
         let mut names = Vec::from_iter(sizes);
         names.sort_by_cached_key(|(name, size)| Reverse((shared_words(name, &wanted), *size)));
-        let shown = names.iter().take(NAMES_MAX).map(|(name, _)| format!("{:?}", String::from_iter(name.chars().take(NAME_CHARS_MAX))));
+        let shown = names
+            .iter()
+            .take(NAMES_MAX)
+            .map(|(name, _)| format!("{:?}", String::from_iter(name.chars().take(NAME_CHARS_MAX))));
         let mut hint = "no conversation, folder or page here has that name".to_owned();
         if !names.is_empty() {
             hint += &format!("; `in` takes {}", Vec::from_iter(shown).join(", "));
@@ -195,6 +232,8 @@ impl Places {
 /// Some scripts have no spaces, so their words count anywhere in a name.
 fn shared_words(name: &str, wanted: &BTreeSet<String>) -> usize {
     let own = words(name);
-    let is_there = |word: &&String| own.contains(*word) || (word.contains(waggle_language::text::is_unspaced) && name.contains(*word));
+    let is_there = |word: &&String| {
+        own.contains(*word) || (word.contains(waggle_language::text::is_unspaced) && name.contains(*word))
+    };
     wanted.iter().filter(is_there).count()
 }

@@ -110,7 +110,11 @@ fn list(cx: &Context<'_>, period: (Millis, Millis), found: &Recall) -> Option<Ne
     let mut list = List {
         cx,
         period,
-        writer: cx.request.narrowing.as_ref().and_then(|narrowing| narrowing.writer.as_ref()),
+        writer: cx
+            .request
+            .narrowing
+            .as_ref()
+            .and_then(|narrowing| narrowing.writer.as_ref()),
         notes: Vec::new(),
         seen: BTreeSet::new(),
         groups: BTreeMap::new(),
@@ -174,7 +178,10 @@ impl List<'_, '_> {
         }
         let is_section = cx.source.index.read().is_section(Item::Memory(change.memory));
         let group = (project, change.author.clone(), is_section);
-        let is_large = self.groups.get(&group).is_some_and(|(_, count)| *count >= FOLDED_READ_MAX);
+        let is_large = self
+            .groups
+            .get(&group)
+            .is_some_and(|(_, count)| *count >= FOLDED_READ_MAX);
         if self.writer.is_none() && (is_section || is_large) {
             self.count(group, change.memory);
             return false;
@@ -200,7 +207,8 @@ impl List<'_, '_> {
     /// An agent or a speaker has no credential, so its changes are the creations of its memories.
     fn is_wanted(&self, change: &Change) -> bool {
         let is_own = || change.kind == ChangeKind::Created && self.cx.request.covers(Item::Memory(change.memory));
-        self.writer.is_none_or(|writer| writer.authors.contains(&change.author) || is_own())
+        self.writer
+            .is_none_or(|writer| writer.authors.contains(&change.author) || is_own())
     }
 
     fn count(&mut self, group: Group, id: MemoryId) {
@@ -252,7 +260,8 @@ impl List<'_, '_> {
     fn finish(mut self, total_in_scope: u64) -> Option<News> {
         let cx = self.cx;
         let folds = self.writer.is_none();
-        self.groups.retain(|(_, _, is_section), (_, count)| folds && (*is_section || *count >= FOLDED_MIN));
+        self.groups
+            .retain(|(_, _, is_section), (_, count)| folds && (*is_section || *count >= FOLDED_MIN));
         let mut imports = BTreeMap::new();
         let mut writers = BTreeMap::new();
         let mut entries = Vec::new();
@@ -267,7 +276,11 @@ impl List<'_, '_> {
         for (group, memory) in std::mem::take(&mut self.notes) {
             if !self.groups.contains_key(&group) && notes.len() <= cx.request.limit {
                 let replaced = self.replaced_by(&memory);
-                notes.extend(std::iter::once(memory).chain(replaced).map(|memory| entry_of(cx, memory)));
+                notes.extend(
+                    std::iter::once(memory)
+                        .chain(replaced)
+                        .map(|memory| entry_of(cx, memory)),
+                );
             }
         }
         self.add_dated(&mut notes);

@@ -157,7 +157,9 @@ impl Request {
     }
 
     pub(super) fn covers(&self, item: Item) -> bool {
-        self.narrowing.as_ref().is_none_or(|narrowing| narrowing.items.contains(&item))
+        self.narrowing
+            .as_ref()
+            .is_none_or(|narrowing| narrowing.items.contains(&item))
     }
 
     pub(super) fn was_shown(&self, item: Item) -> bool {

@@ -71,7 +71,12 @@ mod tests {
 
     #[test]
     fn only_the_built_in_model_lacks_other_scripts() {
-        for (query, is_unknown) in [("VPNの設定はどこですか", true), ("Где ключ?", true), ("Wo liegt der Schlüssel?", false), ("Who is 田中?", false)] {
+        for (query, is_unknown) in [
+            ("VPNの設定はどこですか", true),
+            ("Где ключ?", true),
+            ("Wo liegt der Schlüssel?", false),
+            ("Who is 田中?", false),
+        ] {
             assert_eq!(is_unknown_script(MODEL, query), is_unknown, "{query}");
             assert!(!is_unknown_script("multilingual", query));
         }

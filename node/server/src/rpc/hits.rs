@@ -243,6 +243,7 @@ impl View<'_> {
             possibly_outdated: entry.possibly_outdated,
             passage_start: hit.passage_start.and_then(|start| u32::try_from(start).ok()),
             imported: 0,
+            folded_since: None,
         }
     }
 

@@ -30,7 +30,8 @@ pub(super) const INDEX_WARMING: &str =
 pub(super) const INDEX_INCOMPLETE: &str = "index_incomplete: some projects or older conversations were not searched, \
      because their indexes do not fit; name a project, or ask the operator to raise recall.index_bytes_max";
 const PERIOD_ONLY: &str = "period_only: nothing matches the query's words, so the hits are everything from its period";
-const TURNS_CUT: &str = "list_cut: only the latest conversations were compared with the writer; name a project or use `in`";
+const TURNS_CUT: &str =
+    "list_cut: only the latest conversations were compared with the writer; name a project or use `in`";
 const RERANK_CUT: &str = "rerank_cut: the time for reranking ran out, so the last hits are in their original order";
 const RERANK_SKIPPED: &str = "rerank_skipped: the node is busy, so hits are in their original order";
 const THREAD_BYTES_MAX: usize = 64 * 1024;
@@ -182,7 +183,9 @@ pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request
     let failure = engine.embedder.failure().filter(|_| request.vector.is_none());
     // A prompt has its own rule for what the model cannot read.
     let is_question = request.first_prompt.is_none();
-    request.vector.take_if(|vector| is_question && pipeline::is_unknown_script(&vector.model, &request.query));
+    request
+        .vector
+        .take_if(|vector| is_question && pipeline::is_unknown_script(&vector.model, &request.query));
     if failure.is_some() && call.any_replica && !engine.shard(shard)?.leads() {
         return Err(CallError::not_leader(0));
     }

@@ -201,8 +201,13 @@ impl Walk {
             }
             for centre in &centres {
                 let (project, session) = (centre.scope.project_key(), &centre.scope.session_id);
-                let indexes = [centre.turn_index.checked_sub(distance), centre.turn_index.checked_add(distance)];
-                let near = indexes.into_iter().filter_map(|index| rows.turn_row(rows.turn_at(&project, session, index?)?));
+                let indexes = [
+                    centre.turn_index.checked_sub(distance),
+                    centre.turn_index.checked_add(distance),
+                ];
+                let near = indexes
+                    .into_iter()
+                    .filter_map(|index| rows.turn_row(rows.turn_at(&project, session, index?)?));
                 let near = near.filter(|turn| !session.is_empty() || turn.pair == centre.pair);
                 for (id, rests) in near.flat_map(|turn| Self::of_turn(&turn).turns) {
                     self.turns.entry(id).or_insert(Rests {

@@ -190,7 +190,9 @@ impl Asked {
                 continue;
             }
             let is_in_run = as_activity && memory.as_ref().is_none_or(|memory| memory.attributes().is_document());
-            if let Some(last) = items.last_mut().filter(|last| is_in_run && last.count > 0 && last.folded_since.is_none())
+            if let Some(last) = items
+                .last_mut()
+                .filter(|last| is_in_run && last.count > 0 && last.folded_since.is_none())
                 && (&last.author, &last.project) == (&change.author.0, &change.scope.project)
                 && last.line.is_some() == memory.is_some()
             {

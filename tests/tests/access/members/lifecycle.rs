@@ -8,7 +8,7 @@ use super::server;
 
 async fn edit(administrator: &Caller, changes: Value) -> Result<Value> {
     administrator
-        .call("POST /api/admin/projects", json!({"changes": changes}))
+        .call("POST /api/admin/projects", json!({"changes": changes, "confirm": true}))
         .await
 }
 

@@ -64,7 +64,15 @@ impl History {
             }
             return self.await_branch();
         };
-        // A move changes no text, so it conflicts with nothing.
+        // The moved note keeps the text that its site knew. The other site's correction arrives beside it, as a conflict.
+        let is_concerned = |one: &Statement| one.steps.contains(&step.number);
+        let is_copy = |one: &Statement| is_concerned(one) && one.name.contains('.');
+        if self.model.statements.iter().any(is_copy) {
+            let why = "it was moved without knowing of the other site's correction, so both texts are shown";
+            self.model
+                .change(is_concerned, |one| one.doubt_marks(&[Fate::Reworded, Fate::Ended], why));
+        }
+        // A move changes no text, so it contests nothing.
         if step.operation.name == "move" {
             return Ok(());
         }

@@ -37,6 +37,10 @@ pub(super) fn confirm(sender: &Sender<'_>, files: &[&File], client: &Client) -> 
     for file in named {
         match held.get(&file.path) {
             None => print_error(&format!("note: nothing of {} is held", file.path)),
+            Some(page) if page.text.is_empty() => print_error(&format!(
+                "note: {} has no new text; a release ends those of its corrections that are not found again",
+                file.path
+            )),
             Some(_) if !may_show => print_error(&format!("note: only a terminal shows what is held of {}", file.path)),
             Some(page) => {
                 print_error(&format!("This text of {} is held:", file.path));

@@ -78,7 +78,11 @@ fn pages_of(rows: TenantRows<'_>, source: &Source, now: Millis) -> ListSourcesRe
     for (key, page) in inventory.pages {
         let [first, last] = [page.sections.first(), page.sections.last()].map(|id| rows.memory(*id?));
         reply.pages.push(Page {
-            title: first.as_ref().zip(last.as_ref()).and_then(|(first, last)| title_of(&first.label, &last.label)).unwrap_or_default(),
+            title: first
+                .as_ref()
+                .zip(last.as_ref())
+                .and_then(|(first, last)| title_of(&first.label, &last.label))
+                .unwrap_or_default(),
             author: first.map(|first| first.author.0).unwrap_or_default(),
             key,
             path: page.path,
