@@ -37,7 +37,8 @@ test("a flood of notes is one line, goes in one action and returns in one", asyn
     const old = await api.store("The pilot starts in January.", { project: "support" });
     await api.store("The pilot starts in February.", { project: "support", supersedes: [old] });
     const agent = await createKey(dev, tenant, ["graph:read", "graph:write"]);
-    for (let number = 100; number < 205; number++) await agent.store(`Ticket ${number} is open.`, { project: "tickets" });
+    for (let number = 100; number < 205; number++)
+        await agent.store(`Ticket ${number} is open.`, { project: "tickets" });
     await signIn(page, api, "#page=home");
     const news = page.getByRole("region", { name: "What is new" });
     await expect(news.getByRole("listitem")).toHaveText([/changed 105 notes/, /replaced.*February.*January/]);

@@ -45,7 +45,11 @@ export function MemoryTable({ memories, opened, selected = [], onSelect }: Props
                         </a>
                         <MemoryBadges memory={memory} withProject={!project} />
                         <small class="on-phone">
-                            {memory.author && <><Author id={memory.author} person={memory.person} /> · </>}
+                            {memory.author && (
+                                <>
+                                    <Author id={memory.author} person={memory.person} /> ·{" "}
+                                </>
+                            )}
                             {formatDate(memory.created_at ?? memory.updated_at)}
                         </small>
                     </td>

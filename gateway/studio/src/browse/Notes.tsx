@@ -129,7 +129,8 @@ async function loadMatching(project: string, person: string, query: Query): Prom
         const page = await patiently(() => loadPage(project, person, query, cursor));
         all.push(...page.memories);
         cursor = page.cursor;
-        if (all.length > MATCHING_MAX) throw new Error(`More than ${count(MATCHING_MAX, "note")} match. Choose an author or a type first.`);
+        if (all.length > MATCHING_MAX)
+            throw new Error(`More than ${count(MATCHING_MAX, "note")} match. Choose an author or a type first.`);
     } while (cursor);
     return all;
 }
@@ -180,7 +181,12 @@ function Pages({ query, opened }: { query: Query; opened?: string }) {
                                         Select this page
                                     </Checkbox>
                                     {(!!cursor || shown.length > 0) && (
-                                        <button type="button" class="link" aria-disabled={search.busy} onClick={selectMatching}>
+                                        <button
+                                            type="button"
+                                            class="link"
+                                            aria-disabled={search.busy}
+                                            onClick={selectMatching}
+                                        >
                                             {search.busy ? "Selecting…" : "Select all that match"}
                                         </button>
                                     )}
@@ -227,13 +233,7 @@ function Pages({ query, opened }: { query: Query; opened?: string }) {
                     ) : (
                         <NoNotes />
                     )}
-                    {action && (
-                        <BulkDialog
-                            action={action.kind}
-                            memories={action.memories}
-                            onClose={endAction}
-                        />
-                    )}
+                    {action && <BulkDialog action={action.kind} memories={action.memories} onClose={endAction} />}
                 </>
             )}
         </Await>

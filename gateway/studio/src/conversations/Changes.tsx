@@ -72,7 +72,9 @@ function Item({ change, isLatest }: { change: Change; isLatest: boolean }) {
                         <WithCode text={shorten(successor.content ?? "", 400)} />
                     </p>
                 )}
-                {hasEnded ? <Struck text={line.content} /> : (
+                {hasEnded ? (
+                    <Struck text={line.content} />
+                ) : (
                     <p>
                         <WithCode text={shorten(line?.content ?? "", 400)} />
                     </p>
@@ -115,7 +117,11 @@ function Run({ change: { line, author = "", timestamp, project = "", count: leng
 const OPENED_MAX = 200;
 
 /** Many notes of one writer in one project. */
-function Fold({ change: { author = "", timestamp, project = "", count: length = 0, folded_since, line } }: { change: Change }) {
+function Fold({
+    change: { author = "", timestamp, project = "", count: length = 0, folded_since, line },
+}: {
+    change: Change;
+}) {
     const [isOpen, setOpen] = useState(false);
     return (
         <li>
@@ -127,9 +133,18 @@ function Fold({ change: { author = "", timestamp, project = "", count: length = 
                     <span class="project">{partsOf(project || EVERYWHERE).name}</span>
                 </span>
                 <details onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
-                    <summary>{shorten(line?.content ?? "", 100)} and {length - 1} more</summary>
-                    {isOpen && <Changes limit={OPENED_MAX} within={{ project, author, since: folded_since ?? undefined, until: timestamp }} />}
-                    {isOpen && length > OPENED_MAX && <p class="muted">These are the latest. The project’s notes have all, by author.</p>}
+                    <summary>
+                        {shorten(line?.content ?? "", 100)} and {length - 1} more
+                    </summary>
+                    {isOpen && (
+                        <Changes
+                            limit={OPENED_MAX}
+                            within={{ project, author, since: folded_since ?? undefined, until: timestamp }}
+                        />
+                    )}
+                    {isOpen && length > OPENED_MAX && (
+                        <p class="muted">These are the latest. The project’s notes have all, by author.</p>
+                    )}
                 </details>
             </div>
         </li>
@@ -139,7 +154,9 @@ function Fold({ change: { author = "", timestamp, project = "", count: length = 
 /** A new note that has replaced another is in the other's entry, above what it replaced. */
 function withoutRepeats(items: Change[]): Change[] {
     const latest = new Map(items.toReversed().map((change) => [change.node_id, change]));
-    const replaced = items.filter((change) => !change.count && change.successor && latest.get(change.node_id) === change);
+    const replaced = items.filter(
+        (change) => !change.count && change.successor && latest.get(change.node_id) === change,
+    );
     const successors = new Set(replaced.map(({ successor }) => successor?.id));
     return items.filter((change) => {
         const hasEnded = change.line?.state === "closed" && latest.get(change.node_id) !== change;
@@ -158,7 +175,15 @@ export function Changes({ limit, within }: { limit: number; within?: Within }) {
     const workspace = useWorkspace();
     const { project = workspace.project, author, since, until } = within ?? {};
     const load = useCallback(async () => {
-        const { items } = await tool("timeline", { project, author, since, activity: true, fold: true, limit, token_budget: PAGE_BUDGET });
+        const { items } = await tool("timeline", {
+            project,
+            author,
+            since,
+            activity: true,
+            fold: true,
+            limit,
+            token_budget: PAGE_BUDGET,
+        });
         return withoutRepeats(items.filter(({ timestamp }) => !until || timestamp <= until));
     }, [project, author, since, until, limit]);
     return (
@@ -170,7 +195,11 @@ export function Changes({ limit, within }: { limit: number; within?: Within }) {
                             const key = `${change.node_id} ${change.kind} ${change.timestamp}`;
                             const isLatest = items.find(({ node_id }) => node_id === change.node_id) === change;
                             if (change.folded_since) return <Fold key={key} change={change} />;
-                            return change.count ? <Run key={key} change={change} /> : <Item key={key} change={change} isLatest={isLatest} />;
+                            return change.count ? (
+                                <Run key={key} change={change} />
+                            ) : (
+                                <Item key={key} change={change} isLatest={isLatest} />
+                            );
                         })}
                     </ul>
                 ) : (

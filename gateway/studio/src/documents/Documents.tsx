@@ -31,7 +31,9 @@ export function Documents({ preview }: { preview?: Preview }) {
         revision,
     );
     const all = loaded.data?.pages ?? [];
-    const matching = all.filter(({ path, title = "" }) => `${path} ${title}`.toLowerCase().includes(filter.toLowerCase()));
+    const matching = all.filter(({ path, title = "" }) =>
+        `${path} ${title}`.toLowerCase().includes(filter.toLowerCase()),
+    );
     const { shown, ...pager } = usePaged(matching, preview?.limit ?? PAGE_SIZE);
     const actions = (
         <>
@@ -90,8 +92,8 @@ export function Documents({ preview }: { preview?: Preview }) {
                             )}
                             {mayAdd ? (
                                 <p class="muted">
-                                    Drop Word, PDF, CSV, .vtt, Markdown or text files here. A file can replace the upload
-                                    that has its name.
+                                    Drop Word, PDF, CSV, .vtt, Markdown or text files here. A file can replace the
+                                    upload that has its name.
                                 </p>
                             ) : (
                                 !all.length && <p class="muted">There are no documents yet.</p>
@@ -111,7 +113,12 @@ export function PageFacts({ page, withPath, withProject }: { page: Page; withPat
             {withPath && <span>{page.path}</span>}
             <span>
                 {page.source === UPLOADS ? "Uploaded" : `From ${page.source || "an imported folder"}, imported`}
-                {page.author && <> by <Author id={page.author} /></>}
+                {page.author && (
+                    <>
+                        {" "}
+                        by <Author id={page.author} />
+                    </>
+                )}
             </span>
             {page.date && <span class="project">{formatDate(page.date)}</span>}
             {withProject && <span class="project">{partsOf(page.project).name}</span>}

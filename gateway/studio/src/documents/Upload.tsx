@@ -88,7 +88,9 @@ export function useUploads(onReplaced?: (path: string) => void): Uploads {
         const stored = new Set((await pagesOf(project, UPLOADS)).map(({ path }) => path.normalize("NFC")));
         const namesakes = files.filter(({ name }) => stored.has(name.normalize("NFC")));
         if (!namesakes.length) return files;
-        const replaces = await new Promise<boolean>((answer) => setQuestion({ names: namesakes.map(({ name }) => name), answer }));
+        const replaces = await new Promise<boolean>((answer) =>
+            setQuestion({ names: namesakes.map(({ name }) => name), answer }),
+        );
         setQuestion(undefined);
         return replaces ? files : files.filter((file) => !namesakes.includes(file));
     };
@@ -147,7 +149,10 @@ export function useUploads(onReplaced?: (path: string) => void): Uploads {
                     onSubmit={() => Promise.resolve(question.answer(true))}
                     onClose={() => question.answer(false)}
                 >
-                    <p>Agents would get only the new text of {question.names.join(", ")}. To keep both, cancel and rename the file.</p>
+                    <p>
+                        Agents would get only the new text of {question.names.join(", ")}. To keep both, cancel and
+                        rename the file.
+                    </p>
                 </FormDialog>
             )}
             {reviewed && (

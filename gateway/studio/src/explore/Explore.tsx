@@ -28,7 +28,9 @@ export function Explore({ route: { q: query = "", memory, link } }: { route: Rou
     // Unlinked dots say nothing that the list beside them does not. A conversation links its memories, and what was asked for is drawn.
     const drawn = useMemo(() => {
         const linked = new Set(visible.links.flatMap(({ source_id, target_id }) => [source_id, target_id]));
-        const memories = visible.memories.filter(({ id, session_id }) => isAsked || id === memory || !!session_id || linked.has(id));
+        const memories = visible.memories.filter(
+            ({ id, session_id }) => isAsked || id === memory || !!session_id || linked.has(id),
+        );
         return { ...visible, memories };
     }, [isAsked, visible, memory]);
     const isEmpty = !visible.memories.length && !view.hits?.length;
@@ -74,7 +76,8 @@ export function Explore({ route: { q: query = "", memory, link } }: { route: Rou
                 <FilterBar filters={filters} onChange={setFilters} />
                 {data && !isEmpty && !drawn.memories.length && (
                     <Empty title="Nothing is linked yet">
-                        A link arises when a note replaces or contradicts another, or when an agent links two. To draw one, open a note and choose Link.
+                        A link arises when a note replaces or contradicts another, or when an agent links two. To draw
+                        one, open a note and choose Link.
                     </Empty>
                 )}
                 <GraphView

@@ -14,7 +14,10 @@ const NEWS_MAX = 8;
 export function Home({ approvals, conflicts }: { approvals: number; conflicts: number }) {
     const { own, team, revision } = useWorkspace();
     const isAdministrator = !!team;
-    const { data: keys = [] } = useLoad(useCallback(async () => (isAdministrator ? loadDueKeys() : []), [isAdministrator]), revision);
+    const { data: keys = [] } = useLoad(
+        useCallback(async () => (isAdministrator ? loadDueKeys() : []), [isAdministrator]),
+        revision,
+    );
     const waiting = [
         approvals > 0 && `${count(approvals, "change waits", "changes wait")} for approval`,
         conflicts > 0 && `${count(conflicts, "pair")} of notes may contradict each other`,
@@ -35,7 +38,8 @@ export function Home({ approvals, conflicts }: { approvals: number; conflicts: n
                         {keys.map((key) => (
                             <li key={key.key_id}>
                                 <a href={href(toPage("people"))}>
-                                    The key of {key.name} {hasEnded(key) ? "ended" : "ends"} on {formatDate(key.expires_at ?? "")}, and needs renewing
+                                    The key of {key.name} {hasEnded(key) ? "ended" : "ends"} on{" "}
+                                    {formatDate(key.expires_at ?? "")}, and needs renewing
                                 </a>
                             </li>
                         ))}

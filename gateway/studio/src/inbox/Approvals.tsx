@@ -51,7 +51,9 @@ export function Approvals({ loaded }: { loaded: Loaded<ApprovalLists | null> }) 
                         {lists.pending.length > 0 && (
                             <div>
                                 <h2>Approvals</h2>
-                                <p class="muted">Writes in any project that a policy holds until an administrator approves them.</p>
+                                <p class="muted">
+                                    Writes in any project that a policy holds until an administrator approves them.
+                                </p>
                             </div>
                         )}
                         {lists.pending.slice(0, shown).map((approval) => (

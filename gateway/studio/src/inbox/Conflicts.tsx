@@ -18,7 +18,9 @@ export function Conflicts({ conflicts, truncated, warnings }: Awaited<ReturnType
             {conflicts.map((conflict) => (
                 <ConflictCard key={conflict.edge.id} conflict={conflict} />
             ))}
-            {(truncated || warnings?.includes("list_cut")) && <p class="muted">Older conflicts appear as you resolve these.</p>}
+            {(truncated || warnings?.includes("list_cut")) && (
+                <p class="muted">Older conflicts appear as you resolve these.</p>
+            )}
         </>
     );
 }

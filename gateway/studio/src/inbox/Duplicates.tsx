@@ -35,7 +35,9 @@ export function Duplicates({ pairs, truncated, warnings }: Awaited<ReturnType<ty
                 </button>
             )}
             {(truncated || warnings?.includes("scan_cut")) && (
-                <p class="muted">These are the closest pairs among the newest memories. Choose a project to see others.</p>
+                <p class="muted">
+                    These are the closest pairs among the newest memories. Choose a project to see others.
+                </p>
             )}
             {warnings?.includes("vectors_pending") && <p class="muted">Some memories are still being indexed.</p>}
         </>

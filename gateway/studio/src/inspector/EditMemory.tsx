@@ -100,9 +100,18 @@ export function EditMemory({ memory, onClose }: { memory: FullMemory; onClose: (
                     <TextField {...field("tags")} hint="Separated by commas." />
                     <div class="columns">
                         <TextField {...field("valid_from")} type="datetime-local" required />
-                        <TextField {...field("valid_to")} type="datetime-local" hint="Closes the memory. Clear it to reopen." />
+                        <TextField
+                            {...field("valid_to")}
+                            type="datetime-local"
+                            hint="Closes the memory. Clear it to reopen."
+                        />
                     </div>
-                    <TextField label="Reason" hint="Optional. Kept with the new version." value={reason} onChange={setReason} />
+                    <TextField
+                        label="Reason"
+                        hint="Optional. Kept with the new version."
+                        value={reason}
+                        onChange={setReason}
+                    />
                 </div>
             </details>
         </FormDialog>

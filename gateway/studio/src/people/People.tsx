@@ -107,7 +107,12 @@ export function People({
             </Await>
             <ErrorNotice error={keys.error} retry={keys.reload} />
             {keys.data && loaded.data && (
-                <Services services={loaded.data.people.filter(isListedApart).filter(matches)} keys={keys.data} managed={managed} onChange={canManage ? setChange : undefined} />
+                <Services
+                    services={loaded.data.people.filter(isListedApart).filter(matches)}
+                    keys={keys.data}
+                    managed={managed}
+                    onChange={canManage ? setChange : undefined}
+                />
             )}
             <section class="stack" aria-label="Use of memory">
                 <h2>Use of memory</h2>

@@ -67,7 +67,13 @@ export function Services({ services, keys, managed, onChange }: Props) {
             {dialog === "new" && <CreateApplicationKey managed={managed} onClose={close} />}
             {dialog !== "new" && dialog?.kind === "renew" && <RenewKey old={dialog.key} onClose={close} />}
             {dialog !== "new" && dialog?.kind === "revoke" && (
-                <FormDialog title="Revoke this key?" submit="Revoke" danger onSubmit={() => end(dialog.key)} onClose={close}>
+                <FormDialog
+                    title="Revoke this key?"
+                    submit="Revoke"
+                    danger
+                    onSubmit={() => end(dialog.key)}
+                    onClose={close}
+                >
                     <p>Whatever uses “{dialog.key.name}” is refused within seconds. What it stored is kept.</p>
                 </FormDialog>
             )}
@@ -93,12 +99,18 @@ function Service({
                     <a class="title" href={href(toAuthor(service.id))}>
                         <strong>{service.name}</strong>
                     </a>
-                    {projects.length > 0 && <span>Member of {projects.map(({ name }) => projectName(name)).join(", ")}</span>}
+                    {projects.length > 0 && (
+                        <span>Member of {projects.map(({ name }) => projectName(name)).join(", ")}</span>
+                    )}
                     {service.removed_at && <span class="badge bad">removed {formatDate(service.removed_at)}</span>}
                 </span>
                 {own.map((key) => (
                     <div key={key.key_id} class="row between" role="group" aria-label={`Key ${key.name}`}>
-                        <KeyFacts listed={key} isDue={isDue(key, all)} name={key.name === service.name ? "" : key.name} />
+                        <KeyFacts
+                            listed={key}
+                            isDue={isDue(key, all)}
+                            name={key.name === service.name ? "" : key.name}
+                        />
                         <div class="row">
                             {!isRenewed(key, all) && (
                                 <button type="button" class="small" onClick={() => onAsk({ kind: "renew", key })}>
@@ -174,7 +186,14 @@ function RenewKey({ old, onClose }: { old: Key; onClose: () => void }) {
     return (
         <FormDialog title={`Renew the key of ${old.name}`} submit="Create key" onSubmit={create} onClose={onClose}>
             <p>The same service gets a new key with the same limits. {overlap}</p>
-            <TextField label="Expires in days" hint="0 means never." type="number" value={days} onChange={setDays} required />
+            <TextField
+                label="Expires in days"
+                hint="0 means never."
+                type="number"
+                value={days}
+                onChange={setDays}
+                required
+            />
         </FormDialog>
     );
 }

@@ -14,7 +14,10 @@ export const hasEnded = (key: Key) => endOf(key) <= Date.now();
 export const isRenewed = (key: Key, all: Key[]) =>
     all.some(
         (other) =>
-            !other.revoked_at && other.person?.id === key.person?.id && other.name === key.name && endOf(other) > endOf(key),
+            !other.revoked_at &&
+            other.person?.id === key.person?.id &&
+            other.name === key.name &&
+            endOf(other) > endOf(key),
     );
 
 /** It ends within two weeks or has ended, and has no successor. */

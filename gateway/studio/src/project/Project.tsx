@@ -54,7 +54,8 @@ export function Project({ route, managed }: { route: Route; managed: ManagedProj
                         <div>
                             <h1>
                                 {place && <span class="place">{place}/</span>}
-                                {tabs[0] === "about" ? TITLES.about : name || "All projects"} {entry?.access === "restricted" && <Lock />}
+                                {tabs[0] === "about" ? TITLES.about : name || "All projects"}{" "}
+                                {entry?.access === "restricted" && <Lock />}
                             </h1>
                             {isOwnEntry && entry.description && <p>{entry.description}</p>}
                             {hasReaders && <p class="muted">{readersOf(project, entry?.access, entry?.finished)}</p>}

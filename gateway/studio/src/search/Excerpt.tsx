@@ -39,7 +39,9 @@ function LongBlock({ block, matcher }: { block: Token; matcher?: RegExp }) {
     if (block.type === "table") {
         const table = block as MarkedToken & { type: "table" };
         const rows = table.rows.map((row) => row.map(({ text }) => text).join(" "));
-        return <Blocks tokens={[{ ...table, rows: table.rows.slice(...bestRange(rows, matcher)) }]} matcher={matcher} />;
+        return (
+            <Blocks tokens={[{ ...table, rows: table.rows.slice(...bestRange(rows, matcher)) }]} matcher={matcher} />
+        );
     }
     const isCode = block.type === "code";
     const text = isCode ? (block as MarkedToken & { type: "code" }).text : block.raw;

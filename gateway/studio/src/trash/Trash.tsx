@@ -121,7 +121,10 @@ export function Trash({
                                                             },
                                                             row[0].kind === "memory" && {
                                                                 title: "Restore the notes deleted around it",
-                                                                onSelect: () => restoring.run(async () => setRun(await loadRun(project, row[0]))),
+                                                                onSelect: () =>
+                                                                    restoring.run(async () =>
+                                                                        setRun(await loadRun(project, row[0])),
+                                                                    ),
                                                             },
                                                         ]}
                                                     />
@@ -162,7 +165,8 @@ export function Trash({
                     onClose={() => setRun(undefined)}
                 >
                     <p>
-                        <Author id={run[0]?.deleted_by ?? ""} /> deleted them one after another, from {formatTime(run.at(-1)?.deleted_at ?? "")} on.
+                        <Author id={run[0]?.deleted_by ?? ""} /> deleted them one after another, from{" "}
+                        {formatTime(run.at(-1)?.deleted_at ?? "")} on.
                     </p>
                 </FormDialog>
             )}

@@ -81,7 +81,9 @@ export async function loadRun(project: string, item: Item): Promise<Item[]> {
     let after: string | null | undefined;
     for (let read = 0; after !== null && read < RUN_ITEMS_MAX; read += RUN_PAGE_SIZE) {
         const page = await patiently(() => list(project, RUN_PAGE_SIZE, after));
-        for (const next of page.items.filter(({ kind, deleted_by }) => kind === "memory" && deleted_by === item.deleted_by)) {
+        for (const next of page.items.filter(
+            ({ kind, deleted_by }) => kind === "memory" && deleted_by === item.deleted_by,
+        )) {
             const gap = Date.parse(run.at(-1)?.deleted_at ?? next.deleted_at) - Date.parse(next.deleted_at);
             if (gap > RUN_GAP_MS && run.some(({ id }) => id === item.id)) return run;
             if (gap > RUN_GAP_MS) run = [];

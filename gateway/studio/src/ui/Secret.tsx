@@ -33,7 +33,15 @@ export function Copyable({ text }: { text: string }) {
     );
 }
 
-export function NewKey({ secret, onClose, children }: { secret: string; onClose: () => void; children?: ComponentChildren }) {
+export function NewKey({
+    secret,
+    onClose,
+    children,
+}: {
+    secret: string;
+    onClose: () => void;
+    children?: ComponentChildren;
+}) {
     return (
         <Dialog title="Key created" onClose={onClose}>
             <p>Copy the key now. It is not shown again.</p>
