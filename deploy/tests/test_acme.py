@@ -1,6 +1,7 @@
 """`waggle standalone --acme` against Pebble, the test authority of Let's Encrypt."""
 
 import json
+import shlex
 import socket
 import ssl
 import urllib.request
@@ -54,6 +55,21 @@ class Acme(Case):
         server.stop(120)
         self.start_server(directory)
         self.assertEqual(self.serial(trusting), first)
+        until("a renewal", lambda: self.serial(trusting) != first)
+
+    def test_the_gateway_of_a_grown_server_renews_the_certificate(self):
+        directory, trusting = self.start_pebble(45, self.port)
+        server = self.start_server(directory)
+        until("a certificate", lambda: self.serial(trusting))
+        first = self.serial(trusting)
+        server.stop(120)
+        env = clean_environment(self.dir) | {"SSL_CERT_FILE": str(self.pem), "WAGGLE__NODE__DISK_RESERVE_BYTES": "64MiB"}
+        env["WAGGLE__NODE__ADMIN_LISTEN"] = free_address()
+        options = ["--json", "--url", f"https://localhost:{self.port}", "--admin-listen", self.admin, "--data", self.dir / "data"]
+        options += ["--this-machine", free_address(), "--add-machine", free_address(), "--add-machine", free_address()]
+        plan = run(WAGGLE, "cluster", "grow", *options, "--acme", directory, "--out", self.dir / "bundles", env=env)
+        for command in json.loads(plan)["machines"][0]["commands"]:
+            self.spawn(WAGGLE, *shlex.split(command)[1:-1], env=env)
         until("a renewal", lambda: self.serial(trusting) != first)
 
     def test_a_failed_challenge_is_explained_and_reported(self):

@@ -23,6 +23,8 @@ use crate::roles::init::replication;
 pub(crate) enum Verb {
     /// Create a cluster in the data directory of its first node, then exit. Run it once.
     Init(Init),
+    /// Prepare a stopped `waggle standalone` and further machines for a cluster. Give it the server's own flags too.
+    Grow(Box<roles::standalone::grow::Args>),
     /// Prepare a node or gateway from a shared seed before each start: certificates, secrets, and creating or joining
     /// the cluster. For Helm, Compose and similar tools.
     Bootstrap(bootstrap::Args),
@@ -113,6 +115,7 @@ pub(crate) struct JoinToken {
 pub(crate) fn run(verb: Verb) -> Result<()> {
     match verb {
         Verb::Init(args) => init(&args),
+        Verb::Grow(args) => roles::standalone::grow::run(&args),
         Verb::Bootstrap(args) => bootstrap::run(&args),
         Verb::OperatorKey(args) => {
             if let Some(file) = &args.config {

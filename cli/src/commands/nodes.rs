@@ -4,7 +4,7 @@ use anyhow::{Result, bail};
 use serde_json::json;
 use waggle_client::client::ClientArgs;
 use waggle_client::failure::{self, Failure};
-use waggle_client::output::{OutputArgs, decode, row, table};
+use waggle_client::output::{OutputArgs, decode, print_error, row, table};
 use waggle_gateway::api::{ClusterStatus, NodeStatus, ReplicaStatus};
 
 use super::numbers;
@@ -77,7 +77,7 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
                 )
             })
         }
-        Verb::Drain(args) => change(&args, "draining"),
+        Verb::Drain(args) => drain(&args),
         Verb::Resume(args) => change(&args, "active"),
         Verb::Decommission(args) => change(&args, "decommissioning"),
         Verb::Replace(args) => replace(args),
@@ -89,6 +89,35 @@ fn change(args: &One, state: &str) -> Result<()> {
     let changed = args.client.admin()?.post(&path, &json!({"state": state}))?;
     args.output
         .show(&changed, || format!("node {} is {state}\n", args.node))
+}
+
+/// A drain comes before a stop, so this is the moment to say what the stop would cost.
+fn drain(args: &One) -> Result<()> {
+    let cluster = decode(&args.client.admin()?.get("/api/admin/cluster")?)?;
+    change(args, "draining")?;
+    let mut shards = Vec::new();
+    for shard in &cluster.shards {
+        let voters = Vec::from_iter(shard.replicas.iter().filter(|replica| replica.state != "joining"));
+        let nodes = Vec::from_iter(voters.iter().map(|replica| replica.node));
+        if lacks_quorum_without(args.node, &nodes, &cluster.nodes) {
+            shards.push(shard.shard.to_string());
+        }
+    }
+    if !shards.is_empty() {
+        print_error(&format!(
+            "warning: these shards have no spare voter, and would stop with node {}: {}. Other voters are missing, drained or down",
+            args.node,
+            shards.join(", ")
+        ));
+    }
+    Ok(())
+}
+
+/// Another drained node is about to be stopped too, so it does not count.
+fn lacks_quorum_without(node: u64, voters: &[u64], nodes: &[NodeStatus]) -> bool {
+    let stays = |other: &&NodeStatus| other.node != node && other.answers && other.state != "draining";
+    let left = nodes.iter().filter(stays).filter(|other| voters.contains(&other.node));
+    voters.contains(&node) && left.count() <= voters.len() / 2
 }
 
 /// A decommission after a look at the successor: without it the replicas would go to whoever has room, or nowhere.
@@ -195,6 +224,23 @@ fn replicas_table(replicas: &[HostedReplica<'_>]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_drain_knows_whether_a_quorum_is_left() {
+        let nodes = |third: &str, answers| {
+            [(1, "active", true), (2, "active", true), (3, third, answers)].map(|(node, state, answers)| NodeStatus {
+                node,
+                state: state.to_owned(),
+                answers,
+                ..NodeStatus::default()
+            })
+        };
+        assert!(!lacks_quorum_without(1, &[1, 2, 3], &nodes("active", true)));
+        assert!(lacks_quorum_without(1, &[1, 2, 3], &nodes("draining", true)));
+        assert!(lacks_quorum_without(1, &[1, 2, 3], &nodes("active", false)));
+        assert!(lacks_quorum_without(1, &[1], &nodes("active", true)));
+        assert!(!lacks_quorum_without(1, &[3], &nodes("active", false)));
+    }
 
     #[test]
     fn only_another_active_node_that_answers_takes_over() {

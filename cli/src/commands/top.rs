@@ -5,6 +5,8 @@ use serde_json::Value;
 use waggle_client::client::ClientArgs;
 use waggle_client::output::{OutputArgs, cell, table};
 
+use super::load;
+
 #[derive(clap::Args)]
 pub(crate) struct Args {
     /// How many tenants and keys to list, up to 100.
@@ -17,12 +19,17 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(args: &Args) -> Result<()> {
-    let busiest = args
-        .client
-        .admin()?
-        .get(&format!("/api/admin/cluster/busiest?limit={}", args.limit))?;
+    let client = args.client.admin()?;
+    let mut busiest = client.get(&format!("/api/admin/cluster/busiest?limit={}", args.limit))?;
+    for tenant in busiest["tenants"].as_array_mut().into_iter().flatten() {
+        let size = tenant["tenant_id"].as_str().and_then(|id| load::of_tenant(&client, id));
+        tenant["bytes"] = size.into();
+    }
     args.output.show(&busiest, || {
-        let tenants = rows(&busiest["tenants"], &["tenant_id", "calls_per_minute"]);
+        let mut tenants = rows(&busiest["tenants"], &["tenant_id", "calls_per_minute"]);
+        for (row, tenant) in tenants.iter_mut().zip(busiest["tenants"].as_array().into_iter().flatten()) {
+            row.push(load::bytes(tenant["bytes"].as_u64()));
+        }
         if tenants.is_empty() {
             return "No node has served a call in the last minute.\n".to_owned();
         }
@@ -30,7 +37,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
             &busiest["keys"],
             &["tenant_id", "credential", "name", "calls_per_minute"],
         );
-        table(&["TENANT", "CALLS/MIN"], &tenants) + "\n" + &table(&["TENANT", "CREDENTIAL", "NAME", "CALLS/MIN"], &keys)
+        table(&["TENANT", "CALLS/MIN", "SIZE"], &tenants) + "\n" + &table(&["TENANT", "CREDENTIAL", "NAME", "CALLS/MIN"], &keys)
     })
 }
 

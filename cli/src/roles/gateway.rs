@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use tokio_util::sync::CancellationToken;
 use waggle_config::certificates::Role;
 use waggle_config::certificates::https::HttpsCertificate;
@@ -18,6 +18,7 @@ use waggle_runtime::{logging, metrics_listener, observe};
 
 use super::listed_nodes::ListedNodes;
 use super::preflight::{self, Process};
+use super::standalone::acme::{self, Acme};
 use super::{dev, shutdown};
 
 #[derive(clap::Args)]
@@ -25,16 +26,36 @@ pub(crate) struct Args {
     /// The configuration file.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
+    /// Obtain and renew the certificate of gateway.public_url by ACME, as `waggle standalone --acme` does. This is for a lone
+    /// gateway, which the authority reaches at port 443.
+    #[arg(long, value_name = "URL", num_args = 0..=1, default_missing_value = acme::LETS_ENCRYPT, value_parser = acme::directory)]
+    #[arg(requires = "acme_dir")]
+    acme: Option<String>,
+    /// The directory in which --acme keeps its account and the certificate.
+    #[arg(long, value_name = "DIR", requires = "acme")]
+    acme_dir: Option<PathBuf>,
     /// Exit when standard input closes, so that the process does not outlive its parent.
     #[arg(long, hide = true)]
     stop_with_stdin: bool,
 }
 
 pub(crate) fn run(args: Args) -> Result<()> {
-    let raw = crate::config_file::load(&args.config);
-    let config = checked::gateway(&raw)?;
-    let started = preflight::start(&args.config, &raw, Process::Gateway)?;
+    let mut raw = crate::config_file::load(&args.config);
     let clock: Arc<dyn Clock> = Arc::new(System::new());
+    let (mut acme, mut flags) = (None, Vec::new());
+    if let (Some(directory), Some(folder)) = (&args.acme, &args.acme_dir) {
+        let config = checked::gateway(&raw)?;
+        ensure!(!config.public_url().is_empty(), "--acme needs gateway.public_url");
+        let prepared = Acme::prepare(directory, config.public_url(), folder, &clock)?;
+        let file = prepared.file().display().to_string();
+        for key in ["https.certificate_file", "https.key_file"] {
+            raw.overlay_flag(key, "--acme", &file);
+            flags.push((key, "--acme", file.clone()));
+        }
+        acme = Some(prepared);
+    }
+    let config = checked::gateway(&raw)?;
+    let started = preflight::start(&args.config, &raw, Process::Gateway)?.with_flags(flags);
     let tls = PeerTls::load(config.tls().clone(), Role::Gateway, Arc::clone(&clock))?;
     let pepper = secret(config.pepper_file())?;
     let cluster_secret = secret(config.cluster_secret_file())?;
@@ -42,8 +63,8 @@ pub(crate) fn run(args: Args) -> Result<()> {
     dev::runtime()?.block_on(Box::pin(serve(
         config,
         tls,
-        pepper,
-        cluster_secret,
+        (pepper, cluster_secret),
+        acme,
         clock,
         started,
         args.stop_with_stdin,
@@ -53,8 +74,8 @@ pub(crate) fn run(args: Args) -> Result<()> {
 async fn serve(
     config: GatewayConfig,
     tls: PeerTls,
-    pepper: Secret,
-    cluster_secret: Secret,
+    (pepper, cluster_secret): (Secret, Secret),
+    acme: Option<Acme>,
     clock: Arc<dyn Clock>,
     started: preflight::Started,
     stop_with_stdin: bool,
@@ -73,7 +94,10 @@ async fn serve(
     let connect = Connect::by(move |node, address| dial.channel(node, address).map_err(|error| error.to_string()));
     let connect = connect.on_advertised(move |node, address| listed.note_advertised(node, address));
     dev::keep_files_private();
-    let (public, admin) = listeners(&config, &clock, &tasks)?;
+    let (mut public, admin) = listeners(&config, &clock, &tasks)?;
+    if let Some(acme) = &acme {
+        public.tls = public.tls.map(|server| acme.answering_challenges(&server));
+    }
     let own = GatewayOptions {
         public,
         admin: Some(admin),
@@ -100,6 +124,10 @@ async fn serve(
     metrics_listener::serve(config.metrics(), gateway.monitoring_routes(), drained.clone(), &tasks).await?;
     let admin_address = gateway.admin_address().unwrap_or(config.admin_listen());
     tracing::info!(address = %gateway.public_address(), %admin_address, "ready");
+    if let Some(acme) = acme {
+        let reload = super::tls::on_hangup(&tasks)?;
+        tasks.spawn(Kind::Job, "ACME", Box::pin(acme.keep_renewed(reload, tasks.stopping())));
+    }
     gateway.serve(tasks.stopping()).await?;
     drained.cancel();
     tasks.finish(DRAIN_TIME_MAX).await;

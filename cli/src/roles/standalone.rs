@@ -1,7 +1,8 @@
 //! `waggle standalone`: a team's production server in one process.
 
-mod acme;
+pub(super) mod acme;
 mod config;
+pub(crate) mod grow;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -77,9 +78,21 @@ pub(crate) struct Args {
     /// (data_damaged_log).
     #[arg(long)]
     accept_damaged_log: bool,
-    /// When ready, print one line of JSON instead of the banner.
+    /// Print JSON instead of the banner. The server prints one line when it is ready.
     #[arg(long)]
     json: bool,
+}
+
+impl Args {
+    fn root(&self) -> PathBuf {
+        let default = || context::default_data_dir().with_file_name("waggle-standalone");
+        self.data.clone().unwrap_or_else(default)
+    }
+
+    fn acme(&self, dir: &DataDir, clock: &Arc<dyn Clock>) -> Result<Option<Acme>> {
+        let prepare = |directory| Acme::prepare(directory, &self.url, &dir.root().join("acme"), clock);
+        self.acme.as_deref().map(prepare).transpose()
+    }
 }
 
 /// Continuous backup, which belongs to the commands above the roles.
@@ -93,18 +106,13 @@ pub(crate) struct Backup<Work> {
 pub(crate) fn run(args: &Args, follower: &Backup<impl FnOnce() + Send + 'static>) -> Result<()> {
     dev::keep_files_private();
     let clock: Arc<dyn Clock> = Arc::new(System::new());
-    let root = args
-        .data
-        .clone()
-        .unwrap_or_else(|| context::default_data_dir().with_file_name("waggle-standalone"));
+    let root = args.root();
     refuse_cluster(&DataDir::new(&root))?;
     let home = Home::claim(&root, &*clock)?;
-    let acme = args
-        .acme
-        .as_deref()
-        .map(|directory| Acme::prepare(directory, &args.url, &home.claimed.dir, &clock));
-    let acme = acme.transpose()?;
-    let (node, gateway, started) = config::load(
+    let acme = args.acme(&home.claimed.dir, &clock)?;
+    let config::Settings {
+        node, gateway, started, ..
+    } = config::load(
         args,
         &home.claimed.dir,
         home.claimed.identity.node,

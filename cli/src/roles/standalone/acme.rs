@@ -2,7 +2,7 @@
 //!
 //! The certificate goes into a file that the listener reloads like any other. Until the first one comes, that file has a self-signed one.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,11 +23,11 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 use waggle_client::failure::{self, Failure};
 use waggle_config::certificates::HttpsStatus;
-use waggle_config::identity::{self, Access, DataDir};
+use waggle_config::identity::{self, Access};
 use waggle_config::runtime::clock::Clock;
 use waggle_domain::base::time::Millis;
 
-pub(super) const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
+pub(in crate::roles) const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
 const PROTOCOL: &[u8] = b"acme-tls/1";
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(30);
 const ORDER_TIME_MAX: Duration = Duration::from_secs(300);
@@ -39,7 +39,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(3_600);
 const PLACEHOLDER_LIFE: Duration = Duration::from_secs(7 * 86_400);
 
 /// Reads `--acme`.
-pub(super) fn directory(text: &str) -> Result<String, String> {
+pub(in crate::roles) fn directory(text: &str) -> Result<String, String> {
     match reqwest::Url::parse(text) {
         Ok(url) if url.scheme() == "https" => Ok(text.to_owned()),
         _ => Err(format!(
@@ -51,7 +51,7 @@ pub(super) fn directory(text: &str) -> Result<String, String> {
 /// The certificate that answers the challenge in progress.
 type Challenge = Arc<RwLock<Option<Arc<CertifiedKey>>>>;
 
-pub(super) struct Acme {
+pub(in crate::roles) struct Acme {
     directory: String,
     host: String,
     /// Each authority has its own, for an account and certificates.
@@ -62,16 +62,16 @@ pub(super) struct Acme {
 
 impl Acme {
     /// Leaves a certificate in [`Self::file`] with which the listener can start.
-    pub(super) fn prepare(directory: &str, url: &str, dir: &DataDir, clock: &Arc<dyn Clock>) -> Result<Self> {
+    pub(in crate::roles) fn prepare(directory: &str, url: &str, folder: &Path, clock: &Arc<dyn Clock>) -> Result<Self> {
         let url = reqwest::Url::parse(url)?;
         let Some(host) = url.domain().filter(|_| url.scheme() == "https") else {
-            return Err(Failure::new(failure::USAGE, "--acme needs a --url that has https:// and a DNS name").into());
+            return Err(Failure::new(failure::USAGE, "--acme needs a public URL that has https:// and a DNS name").into());
         };
         let authority = hex::encode(&blake3::hash(directory.as_bytes()).as_bytes()[..8]);
         let acme = Self {
             directory: directory.to_owned(),
             host: host.to_owned(),
-            folder: dir.root().join("acme").join(authority),
+            folder: folder.join(authority),
             challenge: Challenge::default(),
             clock: Arc::clone(clock),
         };
@@ -86,7 +86,7 @@ impl Acme {
     }
 
     /// One file has the chain and the key, so that both change at once.
-    pub(super) fn file(&self) -> PathBuf {
+    pub(in crate::roles) fn file(&self) -> PathBuf {
         self.folder.join(format!("{}.pem", self.host))
     }
 
@@ -112,7 +112,7 @@ impl Acme {
     }
 
     /// The same listener, which also answers the authority.
-    pub(super) fn answering_challenges(&self, server: &ServerConfig) -> Arc<ServerConfig> {
+    pub(in crate::roles) fn answering_challenges(&self, server: &ServerConfig) -> Arc<ServerConfig> {
         let mut server = server.clone();
         server.cert_resolver = Arc::new(Resolver {
             challenge: Arc::clone(&self.challenge),
@@ -123,7 +123,7 @@ impl Acme {
     }
 
     /// Orders a certificate whenever two thirds of the last one's life are over. `reload` ends the pause after a failure.
-    pub(super) async fn keep_renewed(self, reload: Arc<Notify>, stop: CancellationToken) {
+    pub(in crate::roles) async fn keep_renewed(self, reload: Arc<Notify>, stop: CancellationToken) {
         let renewing = async {
             let mut retry = RETRY_MIN;
             loop {

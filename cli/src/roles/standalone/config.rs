@@ -74,13 +74,21 @@ fn installed_downloads() -> Option<PathBuf> {
         .filter(|folder| folder.join("SHA256SUMS").is_file())
 }
 
+pub(super) struct Settings {
+    pub(super) node: NodeConfig,
+    pub(super) gateway: GatewayConfig,
+    pub(super) started: Started,
+    /// What the file, the variables and the flags say together.
+    pub(super) raw: Raw,
+}
+
 /// Writes the file at the first start. `acme_file` has a certificate and its key.
 pub(super) fn load(
     args: &Args,
     dir: &DataDir,
     node: NodeId,
     acme_file: Option<PathBuf>,
-) -> Result<(NodeConfig, GatewayConfig, Started)> {
+) -> Result<Settings> {
     let path = file(dir);
     if !path.exists() {
         identity::write(&path, template(node, &args.url).as_bytes(), Access::Everyone)?;
@@ -156,7 +164,7 @@ pub(super) fn load(
         );
     }
     let started = preflight::start(&path, &raw, Process::Standalone)?;
-    Ok((node, gateway, started.with_flags(flags)))
+    Ok(Settings { node, gateway, started: started.with_flags(flags), raw })
 }
 
 /// The URL's port, if this process is what clients reach there. Behind a proxy, the key's own default applies.
