@@ -2,8 +2,8 @@
 // f6c056284a84b0e5 delete_node
 // 87545ec2ea3f423b get_node
 // 358ad352ac2cc919 get_node_history
-// e86a503f1b432271 prime_context
-// 1ebd7dc5d3addb78 query_graph
+// 9cab94dd24cde69f prime_context
+// b4a0e7c4fd323cbf query_graph
 // 7171b985684f6941 store_node
 // 2bcd9f8fe5984e25 update_node
 export interface paths {
@@ -498,6 +498,7 @@ export interface components {
         SharedProject: {
             description?: string;
             name: string;
+            shown_name?: string;
         };
         Stored: {
             access_count?: number | null;
@@ -825,10 +826,12 @@ export interface operations {
                 "application/json": {
                     agent_id?: string;
                     as_of?: string | null;
+                    by?: string;
                     cursor?: string | null;
                     expand_depth?: number;
                     explain?: boolean;
                     format?: "json" | "text";
+                    in?: string;
                     include_invalidated?: boolean;
                     known_at?: string | null;
                     max_depth?: number;

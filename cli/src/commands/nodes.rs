@@ -93,7 +93,7 @@ fn change(args: &One, state: &str) -> Result<()> {
 
 /// A drain comes before a stop, so this is the moment to say what the stop would cost.
 fn drain(args: &One) -> Result<()> {
-    let cluster = decode(&args.client.admin()?.get("/api/admin/cluster")?)?;
+    let cluster: ClusterStatus = decode(&args.client.admin()?.get("/api/admin/cluster")?)?;
     change(args, "draining")?;
     let mut shards = Vec::new();
     for shard in &cluster.shards {

@@ -6,6 +6,7 @@
 // f4dbfe9df4a03482 create_key
 // 8d4febbe764e425e decide_approval
 // 2d208d14826e43c7 dedup_candidates
+// 66f1414e68b4341f edit_projects
 // 112671c33b1ead4b empty_trash
 // e331d4380cbd7ed8 end_grant
 // 302958dda7b9883a erase
@@ -17,29 +18,29 @@
 // 358ad352ac2cc919 get_node_history
 // 22ba15a1bb682924 get_page
 // 6da1e767bc3c18a1 get_stats
-// 730b951dacdc2c6a get_team
+// 7f73b10dd4196893 get_team
 // a8da51e2adab05ec get_usage
 // 36e5796aca0943e3 handoff
 // 31c60d886e0a077f import_file
-// 0a2242c7a50258ae import_pages
+// 2ad9363fed2a1bff import_pages
 // 76f46d2938b57763 invite
 // 9b89de51a2cd7c52 list_approvals
 // 82b081c8a62db1c7 list_audit_events
 // 5fddaa0b1b4570ac list_busiest
 // 619e0a00f4dbd700 list_conditions
 // 704a51c9a7d70a58 list_conflicts
-// ce3f9751ae396574 list_context_scopes
+// 5bd5449037b6f594 list_context_scopes
 // bd5eae6b1dac304c list_end_user_notes
 // 3a5034e6905748e2 list_grants
 // eda4c48239dd831e list_graph
 // fd874897548aa35e list_keys
 // 02dd7aa1396b5752 list_names
-// a0d85d47980080e8 list_own_projects
-// ec12bd7946cc30f9 list_pages
+// 12bde311c6283b01 list_own_projects
+// d2d5ad253cf3c3ce list_pages
 // c0d66f2059a5026e list_people
-// 0fb13a4cf49fcc8b list_projects
+// 358860718f316a97 list_projects
 // daac8d8de6a5d43d list_sections
-// 1cf8b66b26eee5fd list_sites
+// 35a6abe5bb97c166 list_sites
 // 1c9982cea90e5fbd list_sources
 // d3a89892610b75e4 list_tenants
 // bc264428691015da list_trash
@@ -47,18 +48,18 @@
 // ea57bc28d5ba0c16 memory_capabilities
 // b22f89641f865f7f memory_replay
 // 5e3fceb504234426 name_authors
-// e86a503f1b432271 prime_context
-// 1ebd7dc5d3addb78 query_graph
+// 9cab94dd24cde69f prime_context
+// b4a0e7c4fd323cbf query_graph
 // cbf27528e262029a read_audit_chain
 // 4abe36366adecbab recall_for_prompt
 // c1dd722a900dbf5b remove_person
 // c6074cd3c10767fd resolve_conflict
 // 6df75b80bbb1370b restore_trash
-// 09ec2b565b6b03dc set_project_members
+// 35cdfe48bb3b3287 set_project_members
 // 4e1d1b15ba1b0d1a show_recalled
 // b802c632faecc61f store_edge
 // 7171b985684f6941 store_node
-// f164eaab9d2ab7ec timeline
+// 769deaa205cee46b timeline
 // 733299c1d711e0e7 update_person
 export interface paths {
     "/api/admin/audit-chain": {
@@ -198,7 +199,7 @@ export interface paths {
         };
         get: operations["list_projects"];
         put?: never;
-        post?: never;
+        post: operations["edit_projects"];
         delete?: never;
         options?: never;
         head?: never;
@@ -1172,8 +1173,10 @@ export interface components {
         };
         ChangedProject: {
             applied: boolean;
+            missed?: string[];
             opened?: components["schemas"]["OpenedHistory"] | null;
             project: components["schemas"]["Project"];
+            reached?: string[];
             sites?: string[];
             warnings?: string[];
             writers_losing_access?: components["schemas"]["PersonName"][];
@@ -1341,6 +1344,16 @@ export interface components {
         EdgeMetadata: {
             edge_confidence: string;
         };
+        EditedProjects: {
+            applied: boolean;
+            changes: components["schemas"]["ChangedProject"][];
+            joined?: string[];
+            missed?: string[];
+            no_longer_shared?: string[];
+            reached?: string[];
+            sites?: string[];
+            warnings?: string[];
+        };
         EmbeddingStatus: {
             awaiting: number;
             model: string;
@@ -1388,6 +1401,7 @@ export interface components {
             author?: string;
             count?: number;
             edge_id?: string;
+            folded_since?: string | null;
             kind: string;
             label?: string;
             line?: components["schemas"]["BriefNode"] | null;
@@ -1431,6 +1445,7 @@ export interface components {
             turn_index?: number | null;
         };
         Feed: {
+            differences: string[];
             error: string | null;
             inbound: string[];
             inbound_lag_records: number;
@@ -1439,6 +1454,7 @@ export interface components {
             outbound_lag_records: number;
             outbound_lag_seconds: number;
             peer_error: string | null;
+            peer_role: string;
             peer_rules: components["schemas"]["Rule"][];
             quarantined: number;
             refused_by_peer: number;
@@ -1557,6 +1573,13 @@ export interface components {
             agent_id: string;
             project: string;
             session_id: string;
+        };
+        HeldText: {
+            keeps_page?: boolean;
+            needs_administrator: boolean;
+            reason: string;
+            released?: boolean;
+            text: string;
         };
         History: {
             aliases?: components["schemas"]["Alias"][];
@@ -1807,8 +1830,12 @@ export interface components {
         OwnProject: {
             access: string;
             description?: string;
+            finished?: boolean;
             may_write: boolean;
+            members?: components["schemas"]["ProjectMember"][];
             name: string;
+            other_names?: string[];
+            shown_name?: string;
         };
         OwnProjects: {
             projects: components["schemas"]["OwnProject"][];
@@ -1824,6 +1851,7 @@ export interface components {
             created?: number;
             departed?: components["schemas"]["DepartedSection"][];
             has_copy?: boolean;
+            held?: components["schemas"]["HeldText"] | null;
             is_draft?: boolean;
             path: string;
             refusal?: string;
@@ -1836,6 +1864,7 @@ export interface components {
         Pages: {
             corrected?: string[];
             gone: string[];
+            nothing_to_take_over?: boolean;
             pages: components["schemas"]["StoredPage"][];
             pending_vectors: number;
             unnamed_pages?: number;
@@ -1852,6 +1881,7 @@ export interface components {
         PagesImported: {
             batch?: number | null;
             dry_run: boolean;
+            holds_text?: boolean;
             pages: components["schemas"]["PageImported"][];
         };
         Peer: {
@@ -1912,13 +1942,18 @@ export interface components {
         };
         Project: {
             access: string;
+            decided_by?: string;
             description?: string;
+            finished?: boolean;
+            inherits_from?: string;
             listed: boolean;
             members: components["schemas"]["ProjectMember"][];
             members_of?: string;
             name: string;
             other_names?: string[];
             right?: string;
+            shown_name?: string;
+            stored_as?: string;
             suspended: boolean;
         };
         Project2: {
@@ -2104,6 +2139,7 @@ export interface components {
             project?: string;
             session_id?: string;
             sessions?: number | null;
+            shown_name?: string;
             started_at?: string | null;
             title?: string;
             turns?: number | null;
@@ -2156,6 +2192,7 @@ export interface components {
         SharedProject: {
             description?: string;
             name: string;
+            shown_name?: string;
         };
         SkippedFile: {
             place: string;
@@ -2271,11 +2308,13 @@ export interface components {
             weight?: number | null;
         };
         StoredPage: {
+            author?: string;
             date?: string | null;
             key: string;
             path: string;
             sections: number;
             status?: string;
+            title?: string;
         };
         Subject: components["schemas"]["Node"] | components["schemas"]["Tombstone"] | {
             id: string;
@@ -2288,6 +2327,7 @@ export interface components {
             no_longer_shared?: string[];
             repositories: string[] | null;
             tenant_id: string;
+            warnings?: string[];
         };
         TenantPage: {
             next?: string | null;
@@ -2298,6 +2338,7 @@ export interface components {
             access: components["schemas"]["Project2"][];
             aliases: string[];
             can_be_asked: boolean;
+            decides_projects: boolean;
             further_rules: components["schemas"]["Rule"][];
             memories: number;
             projects: components["schemas"]["Project2"][];
@@ -2778,6 +2819,52 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["ProjectList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    edit_projects: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    changes: {
+                        action: "add" | "remove" | "finish" | "rename" | "describe" | "members" | "open" | "confirm";
+                        add?: string[] | null;
+                        description?: string | null;
+                        everybody_reads?: boolean | null;
+                        inherit?: boolean | null;
+                        members?: string[] | null;
+                        name: string;
+                        new_name?: string | null;
+                        remove?: string[] | null;
+                    }[];
+                    confirm?: boolean;
+                    create?: boolean;
+                    dry_run?: boolean;
+                };
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["EditedProjects"];
                 };
             };
             default: {
@@ -3401,7 +3488,10 @@ export interface operations {
     };
     list_own_projects: {
         parameters: {
-            query?: never;
+            query?: {
+                include_finished?: boolean;
+                omit_members?: boolean;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -3735,9 +3825,12 @@ export interface operations {
                     files: {
                         committed_at?: string | null;
                         path: string;
+                        reader?: string | null;
+                        release?: boolean | null;
                         text: string;
                     }[];
                     folder?: string;
+                    is_single_file?: boolean;
                     missing?: string[];
                     modified_at?: string | null;
                     moved?: {
@@ -3745,6 +3838,7 @@ export interface operations {
                         section: string;
                     }[];
                     project: string;
+                    skip_takeover?: boolean;
                     source?: string;
                 };
             };
@@ -4179,10 +4273,12 @@ export interface operations {
                 "application/json": {
                     agent_id?: string;
                     as_of?: string | null;
+                    by?: string;
                     cursor?: string | null;
                     expand_depth?: number;
                     explain?: boolean;
                     format?: "json" | "text";
+                    in?: string;
                     include_invalidated?: boolean;
                     known_at?: string | null;
                     max_depth?: number;
@@ -4353,7 +4449,9 @@ export interface operations {
                 "application/json": {
                     activity?: boolean;
                     agent_id?: string;
+                    author?: string;
                     cursor?: string | null;
+                    fold?: boolean;
                     include_evidence?: boolean;
                     limit?: number;
                     lines?: boolean;

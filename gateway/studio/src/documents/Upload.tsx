@@ -146,7 +146,10 @@ export function useUploads(onReplaced?: (path: string) => void): Uploads {
                 <FormDialog
                     title={`Replace ${count(question.names.length, "document")} of the same name?`}
                     submit="Replace"
-                    onSubmit={() => Promise.resolve(question.answer(true))}
+                    onSubmit={() => {
+                        question.answer(true);
+                        return Promise.resolve();
+                    }}
                     onClose={() => question.answer(false)}
                 >
                     <p>

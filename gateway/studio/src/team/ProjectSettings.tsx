@@ -1,6 +1,5 @@
 // Creates a project, or changes its name, its description and who has access.
 import { useCallback, useState } from "preact/hooks";
-import { request } from "../api/client.ts";
 import type { ManagedProject, Person } from "../api/types.ts";
 import { loadPeople } from "../people/load.ts";
 import { isSame } from "../project/names.ts";
@@ -78,7 +77,7 @@ function Form({ title, project, people, list, onClose }: Props) {
     const [warned, setWarned] = useState<string[]>([]);
     const newName = typed === shown ? shown : repositoryName(typed);
     const name = project?.name ?? newName;
-    const changesOf = async () => {
+    const changesOf = () => {
         const changes: ProjectChange[] = [];
         if (list && !project?.listed && !project?.finished) changes.push({ action: "add", name });
         const isUnchanged = sharing.access === before.access && (wasOpen || sharing.members.join() === members.join());
@@ -97,7 +96,7 @@ function Form({ title, project, people, list, onClose }: Props) {
         }
         const lacksMembers = sharing.access !== "open" && !sharing.members.length;
         if (lacksMembers && (wasOpen || members.length)) throw new Error("Choose at least one member.");
-        const changes = await changesOf();
+        const changes = changesOf();
         const consequences = consequencesOf(await editProjects(changes, true));
         if (consequences.length && consequences.join() !== warned.join()) {
             setWarned(consequences);
