@@ -96,7 +96,7 @@ fn a_terminal_gets_sentences_and_a_pipe_the_record() {
         ("person demote Ana", "Ana was not promoted"),
         ("person remove Ana", "Removed Ana."),
         ("person add ana", "warning: somebody else is called"),
-        ("project rename sales revenue", "The name \"revenue\" now leads"),
+        ("project rename sales revenue", "Renamed \"sales\" to \"revenue\"."),
     ] {
         let said = at_terminal(&Vec::from_iter(command.split(' ').chain(["--tenant-id", "dev"])));
         assert!(said.starts_with(start), "{command}: {said}");

@@ -162,8 +162,9 @@ async fn time_favours_hits_and_hides_none() -> Result<()> {
         .await?;
     agent.say("2024-09-02", "The dredger needs a new pump.").await?;
     let found = agent.ask("What about the dredger in June and July 2024?").await?;
+    let best = found.lines().find(|line| line.starts_with('#')).unwrap_or_default();
     assert!(
-        found[10..].starts_with("2024-06-04 The dredger leaves") && found.contains("pump"),
+        best[10..].starts_with("2024-06-04 The dredger leaves") && found.contains("pump"),
         "{found}"
     );
 

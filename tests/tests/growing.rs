@@ -61,21 +61,33 @@ async fn a_grown_server_survives_the_loss_of_its_first_machine() -> Result<()> {
     standalone.env("WAGGLE__NODE__DISK_RESERVE_BYTES", "64MiB");
     let server = Server::start("standalone", &mut standalone, &home.join("log"))?;
     let ready = server.logged("setup_link")?;
-    let mut create = waggle(home, &format!("key create --tenant-id team --name agents --json {OPERATOR}"))?;
-    create.env("WAGGLE_ADMIN_URL", ready["admin_url"].as_str().context("the admin URL")?);
+    let mut create = waggle(
+        home,
+        &format!("key create --tenant-id team --name agents --json {OPERATOR}"),
+    )?;
+    create.env(
+        "WAGGLE_ADMIN_URL",
+        ready["admin_url"].as_str().context("the admin URL")?,
+    );
     let key: Value = serde_json::from_str(&output(&mut create)?)?;
     let key = key["raw_api_key"].as_str().context("a key")?;
     let agent = |url: &str, words: &str| output(waggle(home, words)?.env("WAGGLE_URL", url).env("WAGGLE_KEY", key));
     agent(&address(&ready, "listen")?, "memory add Turquoise")?;
 
-    let mut grow = waggle(home, &format!("cluster grow {FLAGS} {MACHINES} --second-gateway 127.77.0.2 --out bundles"))?;
+    let mut grow = waggle(
+        home,
+        &format!("cluster grow {FLAGS} {MACHINES} --second-gateway 127.77.0.2 --out bundles"),
+    )?;
     grow.env("WAGGLE__NODE__DISK_RESERVE_BYTES", "64MiB");
     assert!(output(&mut grow).is_err(), "the server still runs");
     server.stop()?;
     let plan: Value = serde_json::from_str(&output(&mut grow)?)?;
     assert!(output(&mut grow).is_err(), "the bundles would be replaced");
     let third = home.join("bundles/node-3");
-    assert!(!third.join("gateway").exists(), "a machine without a gateway has its secrets");
+    assert!(
+        !third.join("gateway").exists(),
+        "a machine without a gateway has its secrets"
+    );
     assert!(std::fs::read_to_string(third.join("node.toml"))?.contains("disk_reserve_bytes = 67108864"));
 
     let mut machines = Vec::new();
@@ -91,7 +103,10 @@ async fn a_grown_server_survives_the_loss_of_its_first_machine() -> Result<()> {
         Ok(())
     })
     .await?;
-    output(&mut waggle(home, "backup create --config server/config/gateway.toml --to backups")?)?;
+    output(&mut waggle(
+        home,
+        "backup create --config server/config/gateway.toml --to backups",
+    )?)?;
 
     for process in &mut machines[0] {
         process.kill()?;
@@ -101,6 +116,9 @@ async fn a_grown_server_survives_the_loss_of_its_first_machine() -> Result<()> {
     let found = eventually(async || agent(&url, "memory search Turquoise")).await?;
     assert!(found.contains("Turquoise"), "{found}");
     let secrets = "--pepper-file server/secrets/pepper --cluster-secret-file server/secrets/cluster-secret";
-    output(&mut waggle(home, &format!("backup restore --from backups --data restored {secrets}"))?)?;
+    output(&mut waggle(
+        home,
+        &format!("backup restore --from backups --data restored {secrets}"),
+    )?)?;
     Ok(())
 }

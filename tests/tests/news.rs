@@ -180,14 +180,12 @@ async fn a_search_stays_in_a_place_and_offers_only_names_that_its_reader_may_see
         ("shop", "bug-osprey", 42),
         ("hr", "bug-zebracorn", 99),
     ] {
-        for speaker in ["Ana", "Ida", "Uwe"] {
-            ben.say(
-                project,
-                channel,
-                &format!("{speaker}: The export crashes for customer {customer}, says {speaker}."),
-            )
-            .await?;
-        }
+        let messages = ["Ana", "Ida", "Uwe"].map(|speaker| {
+            let content = format!("{speaker}: The export crashes for customer {customer}, says {speaker}.");
+            json!({"role": "user", "content": content, "message_id": speaker})
+        });
+        let conversation = json!({"project": project, "session_id": channel, "messages": messages});
+        ben.call("POST /api/transcripts/handoff", conversation).await?;
         let files =
             json!([{"path": format!("{channel}/export.md"), "text": format!("The export writes {customer} files.")}]);
         ben.call(
@@ -209,6 +207,10 @@ async fn a_search_stays_in_a_place_and_offers_only_names_that_its_reader_may_see
         listed.contains("customer 42") && listed.contains("42 files") && !listed.contains("customer 17"),
         "{listed}"
     );
+    let spoken = ask(json!({"query": "export crashes", "by": "Ida"})).await?;
+    assert!(spoken.contains("says Ida"), "{spoken}");
+    let imported = ask(json!({"query": "export crashes", "by": "Ben"})).await?;
+    assert!(!imported.contains("says Ida"), "{imported}");
     let unknown = ask(json!({"query": "export", "in": "falcon"})).await?;
     assert!(
         unknown.contains("bug-kestrel") && !unknown.contains("zebracorn") && !unknown.contains("customer"),

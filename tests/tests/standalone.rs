@@ -108,11 +108,7 @@ async fn a_revoked_operator_key_stays_so_and_a_promotion_names_its_person() -> R
     let (server, url) = start("first")?;
     let first = "--key-file data/secrets/operator-key";
     let keys: Value = serde_json::from_str(&run(&url, &format!("key list --tenant-id system --json {first}"))?)?;
-    let id = keys
-        .pointer("/keys/0/key_id")
-        .or(keys.pointer("/0/key_id"))
-        .and_then(Value::as_str)
-        .context("a key")?;
+    let id = keys["api_keys"][0]["api_key_id"].as_str().context("a key")?;
     run(&url, "cluster operator-key --data data --out second-key")?;
     run(&url, &format!("key revoke --api-key-id {id} --key-file second-key"))?;
     let revoked = std::fs::read(data.join("secrets/operator-key"))?;

@@ -20,7 +20,9 @@ pub(super) fn add_to(client: &Client, tenant: Option<&str>, rows: &mut [Value]) 
 
 /// A tenant's bytes in all of its shards, unless a replica does not answer.
 pub(super) fn of_tenant(client: &Client, tenant: &str) -> Option<u64> {
-    let load = client.get(&format!("/api/admin/cluster/load?tenant_id={tenant}")).ok()?;
+    let load = client
+        .get(&format!("/api/admin/cluster/load?tenant_id={tenant}"))
+        .ok()?;
     let shards = load["shards"].as_array().filter(|shards| !shards.is_empty())?;
     shards.iter().map(|shard| shard["bytes"].as_u64()).sum()
 }

@@ -27,7 +27,10 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     }
     args.output.show(&busiest, || {
         let mut tenants = rows(&busiest["tenants"], &["tenant_id", "calls_per_minute"]);
-        for (row, tenant) in tenants.iter_mut().zip(busiest["tenants"].as_array().into_iter().flatten()) {
+        for (row, tenant) in tenants
+            .iter_mut()
+            .zip(busiest["tenants"].as_array().into_iter().flatten())
+        {
             row.push(load::bytes(tenant["bytes"].as_u64()));
         }
         if tenants.is_empty() {
@@ -37,7 +40,9 @@ pub(crate) fn run(args: &Args) -> Result<()> {
             &busiest["keys"],
             &["tenant_id", "credential", "name", "calls_per_minute"],
         );
-        table(&["TENANT", "CALLS/MIN", "SIZE"], &tenants) + "\n" + &table(&["TENANT", "CREDENTIAL", "NAME", "CALLS/MIN"], &keys)
+        table(&["TENANT", "CALLS/MIN", "SIZE"], &tenants)
+            + "\n"
+            + &table(&["TENANT", "CREDENTIAL", "NAME", "CALLS/MIN"], &keys)
     })
 }
 

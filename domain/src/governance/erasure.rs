@@ -75,7 +75,31 @@ pub enum Target {
     /// What imports of documents must leave out. Needs format 8.
     Marks(Vec<ErasedId>),
     /// The same from format 9.
-    Parts(crate::graph::section::ErasedParts),
+    Parts(ErasedParts),
+}
+
+/// What an erasure by text found in one section. It travels to the sites and copies that have the section's row. From format 9.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ErasedParts {
+    pub section: MemoryId,
+    /// The digest of its project.
+    pub project: u64,
+    /// The digest of the words of each whole sentence, line, heading and tag that had the text. Nothing shorter has one, because a code could
+    /// be guessed from it.
+    pub parts: Vec<u64>,
+    /// The text is within single sentences, so the others may be stored again.
+    pub is_searched: bool,
+    /// The section's last text was free of it.
+    pub spares_body: bool,
+    pub is_in_heading: bool,
+    /// The peers that had the section when this site stored this. It does not travel.
+    pub holders: Vec<String>,
+}
+
+impl ErasedParts {
+    /// The most that travel. Each version of a section can add its own.
+    pub const PARTS_MAX: usize = 4_096;
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,6 +8,8 @@ use crate::base::removal_flag::RemovalFlag;
 use crate::base::scope::name_key;
 use crate::base::statement::Fingerprint;
 use crate::base::time::Millis;
+#[doc(hidden)]
+pub use crate::governance::erasure::ErasedParts;
 use crate::graph::attributes::facts::{format_time, from_letters, parse_time, to_letters};
 use crate::graph::memory::{Memory, State};
 
@@ -273,29 +275,6 @@ impl SectionRow {
         };
         Some((key, row))
     }
-}
-
-/// What an erasure by text found in one section. It travels to the sites and copies that have the section's row. From format 9.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ErasedParts {
-    pub section: MemoryId,
-    /// The [`project_digest`].
-    pub project: u64,
-    /// [`digests::of_words`] for each whole sentence, line, heading and tag that had the text. Nothing shorter has one, because a code could
-    /// be guessed from it.
-    pub parts: Vec<u64>,
-    /// The text is within single sentences, so the others may be stored again.
-    pub is_searched: bool,
-    /// The section's last text was free of it.
-    pub spares_body: bool,
-    pub is_in_heading: bool,
-    /// The peers that had the section when this site stored this. It does not travel.
-    pub holders: Vec<String>,
-}
-
-impl ErasedParts {
-    /// The most that travel. Each version of a section can add its own.
-    pub const PARTS_MAX: usize = 4_096;
 }
 
 /// A section's row with the marks that belong to it, on its way from a backup into a tenant. From format 9.

@@ -50,7 +50,7 @@ impl Lines<'_> {
                 false => "Notes that were added or changed",
             };
             let mut text = format!("{what}: {}, such as {}", hit.imported, memory.label);
-            if let Some(since) = hit.folded_since {
+            if let Some(since) = hit.folded_since.filter(|_| !self.names.is_for_end_user()) {
                 let writer = self.names.other(&memory.editor).unwrap_or_else(|| "me".to_owned());
                 let project = memory.scope.as_ref().map_or("", |scope| &scope.project);
                 let arguments = serde_json::json!({"by": writer, "since": time(since), "project": project});

@@ -101,6 +101,10 @@ pub(crate) struct Names<'a> {
 }
 
 impl<'a> Names<'a> {
+    pub(crate) fn is_for_end_user(&self) -> bool {
+        self.reader.identity.end_user.is_some()
+    }
+
     pub(crate) const fn new(reader: &'a Caller, owners: Owners) -> Self {
         Self {
             reader,

@@ -162,6 +162,13 @@ impl Operation for QueryGraph {
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        // The index that lists the places also has the team's pages, whose names an end user must not learn.
+        if cx.caller.identity.end_user.is_some() && !self.place.0.trim().is_empty() {
+            return Err(Fault::validation(
+                "in",
+                "an end user's search has no places; leave it out",
+            ));
+        }
         let writer = Box::pin(super::writer::named(cx, &self.by.0)).await?;
         let is_narrowed = writer.is_some() || !self.place.0.trim().is_empty();
         let is_list = !self.node_types.0.is_empty() || !self.tags.0.is_empty() || self.since.is_some() || is_narrowed;
@@ -271,6 +278,7 @@ impl Operation for QueryGraph {
             output.hint.clone()
         };
         let mut notes = [output.warnings.as_slice(), &[hint]].concat();
+        names_arguments &= cx.caller.identity.end_user.is_none();
         notes.extend(names_arguments.then(|| HOW_TO_LIST.to_owned()));
         let has_default_project =
             !cx.names_project && !cx.scope.project.is_empty() && cx.caller.identity.end_user.is_none();

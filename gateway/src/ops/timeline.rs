@@ -27,6 +27,9 @@ pub(super) struct Timeline {
     /// With `lines` or `activity`, only the changes with this `author`. They are never folded
     #[schemars(extend("x-rest-only" = true))]
     author: ScopePart,
+    /// Only events up to this time
+    #[schemars(extend("x-rest-only" = true))]
+    until: Option<Time>,
     #[serde(flatten)]
     scope: Scope,
     #[serde(flatten)]
@@ -99,7 +102,7 @@ impl Operation for Timeline {
             max_depth: self.max_depth.0,
             include_evidence: self.include_evidence,
             since: self.since.map(|at| at.0),
-            until: cx.first_page_stamp(),
+            until: cx.first_page_stamp().or(self.until.map(|at| at.0)),
             lines_only: self.lines || self.activity,
             as_activity: self.activity,
             folds: self.fold,

@@ -24,9 +24,10 @@ pub(super) async fn named(cx: &Context<'_>, name: &str) -> Result<Option<wire::W
         let person = cx.caller.identity.owner.as_ref().map(|owner| owner.id.clone());
         let mut authors = authors_of(cx, &cx.caller.tenant, person).await?;
         authors.extend(cx.caller.authors().cloned());
+        let owner = cx.caller.identity.owner.as_ref();
         return Ok(Some(wire::Writer {
             authors,
-            name: String::new(),
+            name: owner.map(|owner| owner.name.clone()).unwrap_or_default(),
         }));
     }
     // A line adds the start of an ID to a name that two people have.

@@ -54,8 +54,8 @@ const COMMANDS: &[(InHistories, &str)] = &[
       site transit, site trust, site unshare, site verify"),
     (Exempt("It is about a whole cluster or its backups, which chaos and the tests of recovery cover."),
      "backup drill, backup keygen, backup list, backup restore, backup take-over, backup undo-restore, backup verify, cluster apply, \
-      cluster bootstrap, cluster finalize-upgrade, cluster init, cluster join-token, cluster operator-key, cluster plan, \
-      cluster recover, gateway, node, nodes decommission, nodes drain, nodes list, nodes replace, nodes resume, nodes show, serve, \
+      cluster bootstrap, cluster finalize-upgrade, cluster grow, cluster init, cluster join-token, cluster operator-key, \
+      cluster plan, cluster recover, gateway, node, nodes decommission, nodes drain, nodes list, nodes replace, nodes resume, nodes show, serve, \
       shard leader-transfer, shard list, shard move, shard moves, shard show, shard verify, standalone, demo"),
     (Exempt("It neither changes nor returns the text of a stored note or turn."),
      "abhi diff, abhi inspect, abhi merge, abhi validate, audience list, audit export, audit list, audit retention, audit verify, \

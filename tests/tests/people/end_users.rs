@@ -43,6 +43,12 @@ async fn one_call_each_lists_exports_deletes_and_erases_a_user() -> Result<()> {
             .await?,
         403
     );
+    for narrowed in [
+        json!({"query": "returns", "in": "hr"}),
+        json!({"query": "returns", "by": "lead"}),
+    ] {
+        assert_eq!(anabel.status("POST /api/tools/query_graph", narrowed).await?, 400);
+    }
     assert_eq!(admin.for_user("shop").status("GET /api/graph", json!({})).await?, 400);
 
     assert_eq!(

@@ -65,7 +65,11 @@ impl Acme {
     pub(in crate::roles) fn prepare(directory: &str, url: &str, folder: &Path, clock: &Arc<dyn Clock>) -> Result<Self> {
         let url = reqwest::Url::parse(url)?;
         let Some(host) = url.domain().filter(|_| url.scheme() == "https") else {
-            return Err(Failure::new(failure::USAGE, "--acme needs a public URL that has https:// and a DNS name").into());
+            return Err(Failure::new(
+                failure::USAGE,
+                "--acme needs a public URL that has https:// and a DNS name",
+            )
+            .into());
         };
         let authority = hex::encode(&blake3::hash(directory.as_bytes()).as_bytes()[..8]);
         let acme = Self {

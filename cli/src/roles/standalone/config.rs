@@ -83,12 +83,7 @@ pub(super) struct Settings {
 }
 
 /// Writes the file at the first start. `acme_file` has a certificate and its key.
-pub(super) fn load(
-    args: &Args,
-    dir: &DataDir,
-    node: NodeId,
-    acme_file: Option<PathBuf>,
-) -> Result<Settings> {
+pub(super) fn load(args: &Args, dir: &DataDir, node: NodeId, acme_file: Option<PathBuf>) -> Result<Settings> {
     let path = file(dir);
     if !path.exists() {
         identity::write(&path, template(node, &args.url).as_bytes(), Access::Everyone)?;
@@ -164,7 +159,12 @@ pub(super) fn load(
         );
     }
     let started = preflight::start(&path, &raw, Process::Standalone)?;
-    Ok(Settings { node, gateway, started: started.with_flags(flags), raw })
+    Ok(Settings {
+        node,
+        gateway,
+        started: started.with_flags(flags),
+        raw,
+    })
 }
 
 /// The URL's port, if this process is what clients reach there. Behind a proxy, the key's own default applies.

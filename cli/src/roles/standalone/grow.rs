@@ -4,6 +4,7 @@ mod files;
 mod steps;
 
 use std::net::IpAddr;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -38,7 +39,7 @@ const PACKAGED_STATE: &str = "/var/lib/waggle";
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// The address at which the other machines reach this one. The port is 7710 unless given.
+    /// The address at which the other machines reach this one. The port is 7710 unless given. A name means IPv4.
     #[arg(long, value_name = "HOST[:PORT]", value_parser = Address::parse)]
     this_machine: Address,
     /// The address of a machine that will join. Give it at least twice.
@@ -87,12 +88,13 @@ impl Address {
         self.host == "localhost" || self.ip().is_some_and(|ip| ip.is_loopback())
     }
 
-    /// A name may resolve to any address of its machine.
+    /// A name may resolve to any address of its machine, and behind NAT no interface has the address that others use.
     fn listen(&self) -> String {
         match self.ip() {
-            Some(_) => self.to_string(),
+            Some(ip) if ip.is_loopback() => self.to_string(),
+            Some(IpAddr::V6(_)) => format!("[::]:{}", self.port),
             None if self.is_loopback() => format!("127.0.0.1:{}", self.port),
-            None => format!("0.0.0.0:{}", self.port),
+            _ => format!("0.0.0.0:{}", self.port),
         }
     }
 }
@@ -124,16 +126,17 @@ struct Plan<'a> {
 
 impl Plan<'_> {
     fn is_packaged(&self) -> bool {
-        self.dir.root().starts_with(PACKAGED_STATE)
+        // A container has the same directory, but no units.
+        let has_units = Path::new("/etc/waggle/standalone.env").exists();
+        has_units && self.dir.root().starts_with(PACKAGED_STATE)
     }
 }
 
 pub(crate) fn run(args: &Args) -> Result<()> {
     dev::keep_files_private();
     check_addresses(args)?;
-    let out = std::path::absolute(&args.out)?;
-    check_empty(&out)?;
     let root = args.server.root();
+    check_owner(&root)?;
     let dir = DataDir::new(&root);
     if Identity::load(&dir).is_err() || !config::file(&dir).exists() {
         let what = format!("{} is not the data directory of a standalone server", root.display());
@@ -142,6 +145,8 @@ pub(crate) fn run(args: &Args) -> Result<()> {
             .into());
     }
     super::refuse_cluster(&dir)?;
+    let out = std::path::absolute(&args.out)?;
+    check_empty(&out)?;
     let clock: Arc<dyn Clock> = Arc::new(System::new());
     let home = Home::claim(&root, &*clock)?;
     let dir = &home.claimed.dir;
@@ -196,6 +201,21 @@ fn check_addresses(args: &Args) -> Result<(), Failure> {
     }
 }
 
+/// The database gets new files, which the server's user could not read if root wrote them.
+fn check_owner(root: &Path) -> Result<(), Failure> {
+    let user = rustix::process::geteuid().as_raw();
+    match std::fs::metadata(root) {
+        Ok(found) if found.uid() != user => {
+            let what = format!("{} belongs to another user", root.display());
+            Err(Failure::new(failure::USAGE, what).next(format!(
+                "run this as its owner, with `sudo -u '#{}'` and an --out that this user can write",
+                found.uid()
+            )))
+        }
+        _ => Ok(()),
+    }
+}
+
 fn check_empty(out: &Path) -> Result<()> {
     std::fs::create_dir_all(out).with_context(|| format!("create {}", out.display()))?;
     if std::fs::read_dir(out)?.next().is_none() {
@@ -231,7 +251,9 @@ async fn admit(
             shards: 0,
             apply: true,
         };
-        meta.plan_cluster(request).await.context("raise the replication factor")?;
+        meta.plan_cluster(request)
+            .await
+            .context("raise the replication factor")?;
         let mut machines = Vec::new();
         for (id, address) in (last + 1..).zip(&args.add_machine) {
             machines.push(Machine {
@@ -282,16 +304,24 @@ mod tests {
     #[test]
     fn an_address_says_where_its_machine_listens() {
         for (given, reached, listen) in [
-            ("10.0.0.2", "10.0.0.2:7710", "10.0.0.2:7710"),
+            ("10.0.0.2", "10.0.0.2:7710", "0.0.0.0:7710"),
             ("Node-2.example.org:443", "node-2.example.org:443", "0.0.0.0:443"),
-            ("[fd00::2]", "[fd00::2]:7710", "[fd00::2]:7710"),
+            ("[fd00::2]", "[fd00::2]:7710", "[::]:7710"),
             ("localhost:7712", "localhost:7712", "127.0.0.1:7712"),
         ] {
             let address = Address::parse(given).expect("an address");
             assert_eq!(address.to_string(), reached);
             assert_eq!(address.listen(), listen);
         }
-        for wrong in ["", "0.0.0.0", "https://a.example.org", "a b", "a:0", "a:70000", "fd00::2"] {
+        for wrong in [
+            "",
+            "0.0.0.0",
+            "https://a.example.org",
+            "a b",
+            "a:0",
+            "a:70000",
+            "fd00::2",
+        ] {
             assert!(Address::parse(wrong).is_err(), "{wrong}");
         }
     }

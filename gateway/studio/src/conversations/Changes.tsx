@@ -179,12 +179,13 @@ export function Changes({ limit, within }: { limit: number; within?: Within }) {
             project,
             author,
             since,
+            until,
             activity: true,
             fold: true,
             limit,
             token_budget: PAGE_BUDGET,
         });
-        return withoutRepeats(items.filter(({ timestamp }) => !until || timestamp <= until));
+        return withoutRepeats(items);
     }, [project, author, since, until, limit]);
     return (
         <Await value={useLoad(load, workspace.revision)}>

@@ -10,7 +10,7 @@ use waggle_domain::federation::RecordKey;
 use super::Source;
 use super::empty::Empty;
 use super::request::{Context, Request};
-use crate::index::{Filter, Origin, StateFilter};
+use crate::index::{Filter, Items, Origin, StateFilter};
 
 /// The index does not know who stored a turn, so this many of the latest are read.
 const TURNS_READ_MAX: usize = 10_000;
@@ -22,7 +22,7 @@ const NAME_CHARS_MAX: usize = 80;
 #[derive(Clone, Debug, Default)]
 pub struct Writer {
     pub authors: BTreeSet<Principal>,
-    /// Empty for the caller.
+    /// Empty for a caller whose key belongs to nobody.
     pub name: String,
 }
 
@@ -62,7 +62,14 @@ impl Narrowing {
         };
         let mut wanted = None;
         if has_place {
-            let places = Places::of(&cx, &filter);
+            // A place exists also if it has nothing of the wanted kind.
+            let of_any_kind = Filter {
+                items: Items::Both,
+                kinds: Vec::new(),
+                tags: Vec::new(),
+                ..filter.clone()
+            };
+            let places = Places::of(&cx, &of_any_kind);
             let names = places.matching(place);
             narrowing.unknown_place = names.is_empty().then(|| places.offer(place));
             wanted = Some(names);
@@ -95,7 +102,9 @@ impl Narrowing {
                     _ if writer.is_none() || is_named || authors.contains(origin.author) => {
                         _ = narrowing.items.insert(origin.item)
                     }
-                    Item::Turn(id) if !authors.is_empty() => turns.push((Reverse(origin.at), id)),
+                    Item::Turn(id) if !authors.is_empty() => {
+                        turns.push((Reverse(origin.at), id, !origin.speaker.is_empty()));
+                    }
                     _ => {}
                 }
             });
@@ -103,8 +112,12 @@ impl Narrowing {
         let period_start = cx.filter.period.map_or(i64::MIN, |(from, _)| from.0);
         narrowing.is_cut = turns
             .get(TURNS_READ_MAX)
-            .is_some_and(|(Reverse(at), _)| *at >= period_start);
-        for (_, id) in turns.into_iter().take(TURNS_READ_MAX) {
+            .is_some_and(|(Reverse(at), ..)| *at >= period_start);
+        for (_, id, has_speaker) in turns.into_iter().take(TURNS_READ_MAX) {
+            // Whoever imported a channel has not written its speakers' words. Elsewhere, a word before a colon need not be a name.
+            if has_speaker && super::is_in_group(&source.index.read(), id) {
+                continue;
+            }
             // A peer names its own authors, who may be spelled like this site's.
             if let Some(turn) = cx
                 .rows

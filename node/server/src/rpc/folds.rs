@@ -13,7 +13,7 @@ use super::feed;
 
 /// The changes that one list looks ahead at, and the memories of one line that it reads. Further ones are only counted.
 const STEPS_MAX: usize = 100_000;
-const READ_MAX: usize = 200;
+const READ_MAX: usize = 5_000;
 
 #[derive(Default)]
 pub(super) struct Folds {

@@ -37,7 +37,11 @@ pub(super) fn write(plan: &Plan<'_>, settings: &Settings, now: Millis) -> Result
         let node = joining_node(plan, settings, machine, now)?;
         write_bundled(machine, "node.toml", node, transcripts)?;
         if machine.has_gateway {
-            let mut gateway = gateway(plan, &settings.raw, &certificates::ensure(&plan.authority, SECOND_GATEWAY, now)?);
+            let mut gateway = gateway(
+                plan,
+                &settings.raw,
+                &certificates::ensure(&plan.authority, SECOND_GATEWAY, now)?,
+            );
             for address in gateway.values_mut() {
                 listen_on_another_machine(address);
             }
@@ -49,10 +53,17 @@ pub(super) fn write(plan: &Plan<'_>, settings: &Settings, now: Millis) -> Result
     let mut node = node(&settings.raw, &plan.args.this_machine, &tls);
     node.insert("node.data_dir", Value::Path(plan.dir.root().to_owned()));
     // Its default follows node.listen, and linked sites know the old address.
-    node.insert("node.federation_listen", Value::Listen(settings.node.federation_listen()));
+    node.insert(
+        "node.federation_listen",
+        Value::Listen(settings.node.federation_listen()),
+    );
     write_own(&plan.dir.config("node"), node, transcripts)?;
     let tls = certificates::files(&plan.dir.certificates(), FIRST_GATEWAY);
-    write_own(&plan.dir.config("gateway"), gateway(plan, &settings.raw, &tls), transcripts)
+    write_own(
+        &plan.dir.config("gateway"),
+        gateway(plan, &settings.raw, &tls),
+        transcripts,
+    )
 }
 
 const fn node_subject(id: u64) -> Subject {
@@ -102,7 +113,11 @@ fn joining_node(plan: &Plan<'_>, settings: &Settings, machine: &Machine, now: Mi
         "data".to_owned()
     };
     values.insert("node.data_dir", Value::Text(data));
-    identity::write(&machine.bundle.join("join-token"), machine.token.as_bytes(), Access::Owner)?;
+    identity::write(
+        &machine.bundle.join("join-token"),
+        machine.token.as_bytes(),
+        Access::Owner,
+    )?;
     values.insert("node.join_token_file", Value::Text("join-token".to_owned()));
     Ok(values)
 }
@@ -141,7 +156,11 @@ fn write_bundled(machine: &Machine, name: &str, mut values: Values, transcripts:
         *source = inside;
     }
     let text = text_of(&values, transcripts)?;
-    Ok(identity::write(&machine.bundle.join(name), text.as_bytes(), Access::Owner)?)
+    Ok(identity::write(
+        &machine.bundle.join(name),
+        text.as_bytes(),
+        Access::Owner,
+    )?)
 }
 
 /// A file of that name comes from `waggle dev` or from an earlier run, and somebody may have edited it.

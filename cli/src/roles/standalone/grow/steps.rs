@@ -7,7 +7,7 @@ use anyhow::Result;
 use serde::Serialize;
 use waggle_config::identity::{self, Access};
 
-use super::super::config::Settings;
+use super::super::config::{self, Settings};
 use super::{Machine, Plan};
 
 const FIRST_UNPRIVILEGED_PORT: u16 = 1024;
@@ -87,17 +87,15 @@ fn processes(plan: &Plan<'_>) -> Result<Vec<(&'static str, String)>> {
     let mut gateway = with_config("waggle gateway", &plan.dir.config("gateway"));
     if let Some(directory) = &server.acme {
         gateway.extend(["--acme".to_owned(), directory.clone()]);
-        gateway.extend(["--acme-dir".to_owned(), plan.dir.root().join("acme").display().to_string()]);
+        gateway.extend([
+            "--acme-dir".to_owned(),
+            plan.dir.root().join("acme").display().to_string(),
+        ]);
     }
     let mut processes = vec![("waggle-node", line(&node)?), ("waggle-gateway", line(&gateway)?)];
     if let Some(to) = &server.backup_to {
         let mut backup = with_config("waggle backup create --follow --every 6h", &plan.dir.config("gateway"));
-        let location = if to.contains("://") {
-            to.clone()
-        } else {
-            std::path::absolute(to)?.display().to_string()
-        };
-        backup.extend(["--to".to_owned(), location]);
+        backup.extend(["--to".to_owned(), folder_of(to)?.unwrap_or_else(|| to.clone())]);
         backup.extend(["--keep".to_owned(), server.backup_keep.to_string()]);
         for key in &server.backup_recipient {
             backup.extend(["--recipient".to_owned(), key.clone()]);
@@ -105,6 +103,14 @@ fn processes(plan: &Plan<'_>) -> Result<Vec<(&'static str, String)>> {
         processes.push(("waggle-backup", line(&backup)?));
     }
     Ok(processes)
+}
+
+/// `None` for a bucket.
+fn folder_of(location: &str) -> Result<Option<String>> {
+    if location.contains("://") {
+        return Ok(None);
+    }
+    Ok(Some(std::path::absolute(location)?.display().to_string()))
 }
 
 fn drop_ins(plan: &Plan<'_>) -> PathBuf {
@@ -131,6 +137,9 @@ pub(super) fn write_drop_ins(plan: &Plan<'_>, settings: &Settings) -> Result<()>
         if unit == "waggle-backup" {
             // It has the bucket's credentials.
             text.push_str("EnvironmentFile=-/etc/waggle/standalone.env\n");
+            if let Some(folder) = folder_of(plan.args.server.backup_to.as_deref().unwrap_or_default())? {
+                writeln!(text, "ReadWritePaths={}", line(&[folder])?.replace('%', "%%"))?;
+            }
         }
         write_drop_in(&drop_ins(plan), unit, &text)?;
     }
@@ -149,7 +158,9 @@ fn write_drop_in(folder: &Path, unit: &str, text: &str) -> Result<()> {
 fn on_first_machine(plan: &Plan<'_>) -> Result<Vec<String>> {
     let processes = processes(plan)?;
     if !plan.is_packaged() {
-        return Ok(Vec::from_iter(processes.iter().map(|(_, command)| format!("{command} &"))));
+        return Ok(Vec::from_iter(
+            processes.iter().map(|(_, command)| format!("{command} &")),
+        ));
     }
     let units = Vec::from_iter(processes.iter().map(|(unit, _)| *unit)).join(" ");
     let folder = line(&[format!("{}/.", drop_ins(plan).display())])?;
@@ -168,7 +179,8 @@ fn on_other_machine(plan: &Plan<'_>, machine: &Machine) -> Vec<String> {
         return commands;
     }
     // `cp` leaves the mode of /etc/waggle as it is.
-    let mut install = "sudo cp -r ./* /etc/waggle && sudo chown -R waggle: /etc/waggle/node* /etc/waggle/join-token".to_owned();
+    let mut install =
+        "sudo cp -r ./* /etc/waggle && sudo chown -R waggle: /etc/waggle/node* /etc/waggle/join-token".to_owned();
     let mut start = "sudo systemctl enable --now waggle-node".to_owned();
     if machine.has_gateway {
         install.push_str(" /etc/waggle/gateway* && sudo cp -r systemd/. /etc/systemd/system");
@@ -183,14 +195,23 @@ fn advice(plan: &Plan<'_>, settings: &Settings) -> Vec<String> {
     let embedding = recall.embedding();
     if embedding.url.is_empty() && !embedding.is_builtin() {
         advice.push(format!(
-            "Before a node starts, install the model {} on its machine with `waggle model pull`.",
+            "Before a node starts, install the model {} on its machine with `waggle model pull`, as the node's user.",
             embedding.model
         ));
     }
     if !recall.rerank_model().is_empty() {
-        advice.push(format!("Each node also needs the reranking model {}.", recall.rerank_model()));
+        advice.push(format!(
+            "Each node also needs the reranking model {}.",
+            recall.rerank_model()
+        ));
     }
     advice.push("The bundles contain secrets, and admit their nodes for seven days. `waggle status` shows when every shard has three copies.".to_owned());
+    if config::public_host(&plan.args.server.url).is_some() {
+        advice.push("Invitations to other sites now name the nodes' addresses. If those are private, give `waggle site invite` an --address.".to_owned());
+    }
+    if plan.args.second_gateway.is_some() && settings.gateway.hooks_file().is_some() {
+        advice.push("The second gateway also needs the programs that gateway.hooks_file names.".to_owned());
+    }
     let url = &plan.args.server.url;
     if plan.args.second_gateway.is_none() {
         advice.push(format!(
