@@ -122,7 +122,6 @@ test("an upload has its date, and text in the place of an erased row waits for a
     await hana.call("POST", "/api/admin/erasures", { text: "Dmitri Volkov" });
 
     await upload(page, "Add documents", contacts("| Olga Berg | 444 |"));
-    await button(page.getByRole("dialog"), "Replace").click();
     await expect(outcomes(page)).toContainText(["Some text is held"]);
     expect(await ask(hana, "phone of the lead")).not.toContain("Olga");
     await button(page, "Show held text").click();

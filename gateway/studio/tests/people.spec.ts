@@ -250,7 +250,7 @@ test("the Keys page shows whose a key is, and creates one for a service", async 
     await keyWith(dev, tenant, { person: (await me(ada)).person.id });
     await signIn(page, { url: dev.adminUrl, key: ada.key });
     await expect(page.getByRole("row", { name: "laptop" })).toContainText(/Ada.*No use recorded/);
-    await button(page, "New service").click();
+    await button(page, "New key").click();
     await page.getByLabel("Name", { exact: true }).fill("ci");
     await page.getByLabel("This is a service").check();
     await button(page, "Create key").click();

@@ -123,7 +123,7 @@ test("Activity shows a retired and a replaced line, and restores them", async ({
     await button(lines(page, "Changes").filter({ hasText: /retired.*birds/ }), "Restore").click();
     await expect.poll(() => told(api)).toContain("birds");
     await expectAccessible(page);
-    await button(lines(page, "Changes").filter({ hasText: /replaced.*fathoms.*metres/ }), "Restore").click();
+    await button(lines(page, "Changes").filter({ hasText: /replaced.*metres.*fathoms/ }), "Restore").click();
     await expect.poll(() => told(api)).toContain("fathoms");
     expect(await told(api)).not.toContain("metres");
 });
