@@ -59,7 +59,7 @@
 // 4e1d1b15ba1b0d1a show_recalled
 // b802c632faecc61f store_edge
 // 7171b985684f6941 store_node
-// 769deaa205cee46b timeline
+// 477578ba5f7e3e51 timeline
 // 733299c1d711e0e7 update_person
 export interface paths {
     "/api/admin/audit-chain": {
@@ -4463,6 +4463,7 @@ export interface operations {
                     session_id?: string;
                     since?: string | null;
                     token_budget?: number;
+                    until?: string | null;
                 };
             };
         };
