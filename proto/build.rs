@@ -74,6 +74,7 @@ fn main() -> io::Result<()> {
             "RemovePagesRequest",
             "Site.Project",
             "Site.SetTransit",
+            "Writer",
         ] {
             builder = builder.type_attribute(format!(".waggle.wire.v1.{message}"), "#[doc(hidden)]");
         }
