@@ -232,6 +232,26 @@ fn thousandths(cosine: f32) -> u32 {
     (cosine.clamp(0.0, 1.0) * 1_000.0).floor() as u32
 }
 
+pub(crate) fn mark_repeats(
+    rows: TenantRows<'_>,
+    project_key: &str,
+    author: &str,
+    observed_at: Millis,
+    now: Millis,
+    memories: &mut [NewMemory],
+) {
+    let lookup = Lookup {
+        rows,
+        project_key,
+        author,
+        observed_at,
+        now,
+    };
+    for memory in memories {
+        lookup.mark(memory);
+    }
+}
+
 /// Marks the memories that repeat a stored one which apply cannot match by fingerprint.
 pub(crate) async fn with_repeats(
     call: &Call,
@@ -245,16 +265,14 @@ pub(crate) async fn with_repeats(
     }
     let (project_key, author) = (project_key.to_owned(), call.principal.0.clone());
     call.read(move |engine, rows| {
-        let lookup = Lookup {
+        mark_repeats(
             rows,
-            project_key: &project_key,
-            author: &author,
+            &project_key,
+            &author,
             observed_at,
-            now: engine.now(rows),
-        };
-        for memory in &mut memories {
-            lookup.mark(memory);
-        }
+            engine.now(rows),
+            &mut memories,
+        );
         Ok(memories)
     })
     .await

@@ -1,5 +1,6 @@
 //! store_node: one memory as the caller gives it.
 
+pub(super) mod compare;
 mod copy;
 mod input;
 mod relocate;
@@ -15,13 +16,11 @@ use waggle_domain::base::kind::{Kind, Origin};
 use waggle_domain::base::scope::Scope;
 pub(crate) use waggle_domain::base::scope::namespace_of;
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::attributes::facts;
-use waggle_domain::graph::memory::{Memory, Vector, VectorDraft};
+use waggle_domain::graph::memory::{Vector, VectorDraft};
 use waggle_domain::state::command::{NewMemory, NewTurn, Remember};
 use waggle_domain::state::outcome::{Outcome, Remembered, StoredMemory};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{self, PossibleDuplicate, StoreMemoryReply, StoreMemoryRequest};
-use waggle_recall::briefing::is_suggestion;
 
 use super::{lines, prompt_links, transcripts, views};
 use crate::call::Call;
@@ -74,14 +73,15 @@ pub(super) async fn handle(
     let turns = transcripts::attach(&mut memory, request.transcript.take(), span, now)?;
 
     // Compare it with what is stored.
-    let (near, neighbours) = near_to(&call, &scope.project_key(), &memory.content, compared).await?;
-    let mut memories = vec![memory];
-    if !attributes.is_document() {
-        memories = plan::with_repeats(&call, &scope.project_key(), memories, now).await?;
-    }
-    if let Some(new) = memories.first_mut().filter(|_| request.copy_of.is_empty()) {
-        Box::pin(add_sentence(&call, &scope, new)).await?;
-    }
+    let comparison = compare::Comparison {
+        project_key: scope.project_key(),
+        vector: compared,
+        observed_at: now,
+        finds_repeats: !attributes.is_document(),
+        confirms_suggestions: request.copy_of.is_empty() && call.stores_facts(),
+    };
+    let (memory, (near, neighbours)) = Box::pin(comparison.run(&call, memory)).await?;
+    let memories = vec![memory];
 
     // Write it, and close what it replaces.
     let predecessors = [replaced.as_slice(), continued.as_slice()].concat();
@@ -191,52 +191,6 @@ impl Meaning {
             self.vector = Box::pin(lines::wait_for_vector(call, self.text.clone())).await;
         }
     }
-}
-
-/// Storing the words of a suggestion confirms it, as its whole sentence.
-async fn add_sentence(call: &Call, scope: &Scope, new: &mut NewMemory) -> Result<(), CallError> {
-    if !call.stores_facts() {
-        return Ok(());
-    }
-    let project = scope.project_key();
-    let statement = new.statement.clone();
-    let found = call.read_few(move |_, rows| {
-        let is_open_suggestion = |twin: &Memory| twin.valid_to.is_none() && is_suggestion(rows, twin);
-        Ok(lines::twins(rows, &project, &statement, &is_open_suggestion)
-            .into_iter()
-            .next())
-    });
-    if let Some(twin) = found.await? {
-        let entries = call.read(move |engine, rows| Ok(lines::sentence_entries(engine, rows, &twin)));
-        // Facts belong to one wording, and a file does not own a memory that it only repeats.
-        facts::remove(&mut new.tags);
-        new.tags.extend(entries.await?);
-    }
-    Ok(())
-}
-
-/// Stored memories that are near in meaning, and the neighbours that they were chosen from.
-pub(super) async fn near_to(
-    call: &Call,
-    project_key: &str,
-    text: &str,
-    vector: VectorDraft,
-) -> Result<(Vec<Near>, Option<plan::Neighbours>), CallError> {
-    if !matches!(vector, VectorDraft::Ready(_)) {
-        return Ok(Default::default());
-    }
-    let (project_key, text, shard) = (project_key.to_owned(), text.to_owned(), call.shard);
-    if !call.is_warm_for_write(&project_key).await? {
-        return Ok(Default::default());
-    }
-    call.read(move |engine, rows| {
-        let found = plan::neighbours(engine, rows, shard, &project_key, &text, &vector, engine.now(rows));
-        Ok((
-            plan::near_among(rows, &project_key, found.as_deref().unwrap_or_default()),
-            found,
-        ))
-    })
-    .await
 }
 
 pub(super) fn possible(near: &Near) -> PossibleDuplicate {

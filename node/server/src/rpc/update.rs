@@ -14,7 +14,8 @@ use waggle_language::extract::RULES_VERSION;
 use waggle_language::read::StatementInput;
 use waggle_proto::wire::{self, UpdateMemoryReply, UpdateMemoryRequest};
 
-use super::store_memory::{CONTENT_BYTES_MAX, LABEL_BYTES_MAX, check_text, checked_metadata, near_to, possible};
+use super::store_memory::compare::near_to;
+use super::store_memory::{CONTENT_BYTES_MAX, LABEL_BYTES_MAX, check_text, checked_metadata, possible};
 use super::views;
 use crate::call::Call;
 use crate::engine::Engine;
