@@ -74,9 +74,10 @@ fn add_voices(payload: &str, cues: &mut Vec<Cue>) {
         let is_tag = piece.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '/');
         match piece.split_once('>').filter(|_| at > 0 && is_tag) {
             Some((tag, after)) => {
-                if tag.starts_with("v ") || tag.starts_with("v.") {
+                let (name, annotation) = tag.split_once(char::is_whitespace).unwrap_or((tag, ""));
+                if name == "v" || name.starts_with("v.") {
                     end_voice(speaker, &std::mem::take(&mut said));
-                    speaker = tag.split_once(' ').map_or("", |(_, name)| name);
+                    speaker = annotation;
                 }
                 said += after;
             }

@@ -159,6 +159,14 @@ fn a_repeated_header_starts_a_table_and_a_tall_one_is_joined() {
 }
 
 #[test]
+fn any_space_parts_a_voice_from_its_name() {
+    for space in [" ", "\t", "\u{a0}"] {
+        let captions = format!("WEBVTT\n\n00:01.000 --> 00:02.000\n<v{space}Chair>We begin.</v>\n");
+        assert_eq!(read("vtt", captions).text, "Chair: We begin.\n");
+    }
+}
+
+#[test]
 fn a_drawing_with_an_arrow_is_reported() {
     let body = "<w:p><w:r><w:t>Start</w:t><w:drawing><a:tailEnd type='triangle'/></w:drawing></w:r></w:p>";
     let converted = read("docx", files::word(body));

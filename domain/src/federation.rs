@@ -81,6 +81,8 @@ pub enum Action {
     NoteMoves(Vec<Move>),
     /// Notes what a peer's erasures by text found in the sections whose tombstones follow. Needs format 9.
     MarkParts(Vec<crate::graph::section::ErasedParts>),
+    /// Notes when the peer last imported the folders of sources that it sends. Needs format 9.
+    NoteImports(Vec<crate::graph::section::FolderImport>),
 }
 
 /// How the refusal of a batch starts, if the quarantine has no room.

@@ -52,7 +52,7 @@ use waggle_domain::cluster::sign_in::ChangeSignIn;
 use waggle_domain::federation::{Move, Revision, Shipped};
 use waggle_domain::governance::audit::Audit;
 use waggle_domain::graph::record::Record;
-use waggle_domain::graph::section::ErasedParts;
+use waggle_domain::graph::section::{ErasedParts, FolderImport};
 use waggle_domain::state::command::Entry;
 use waggle_domain::state::moving::{Chunk, Gate};
 use waggle_domain::state::recovery::RestorePage;
@@ -214,6 +214,19 @@ pub fn encode_erased_parts(parts: &ErasedParts) -> Vec<u8> {
 pub fn decode_erased_parts(bytes: &[u8], steps: &mut usize) -> Result<Vec<ErasedParts>, Malformed> {
     let parts: generated::AllErasedParts = crate::metered::decode(bytes, steps)?;
     message::from_messages("parts", parts.all)
+}
+
+/// When folders were imported, as a peer is told. No imports are no bytes.
+#[doc(hidden)]
+pub fn encode_imports(imports: &[FolderImport]) -> Vec<u8> {
+    let all = message::to_messages(imports);
+    generated::FolderImports { all }.encode_to_vec()
+}
+
+#[doc(hidden)]
+pub fn decode_imports(bytes: &[u8], steps: &mut usize) -> Result<Vec<FolderImport>, Malformed> {
+    let imports: generated::FolderImports = crate::metered::decode(bytes, steps)?;
+    message::from_messages("imports", imports.all)
 }
 
 /// The bytes of a revision that its MAC covers.

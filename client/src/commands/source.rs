@@ -172,6 +172,21 @@ impl<'a> Sources<'a> {
         decode(&self.list(with_folder)?)
     }
 
+    /// Some pages, at a fixed cost. Needs [`Support::HeldText`], like the following.
+    pub(super) fn sample(&self) -> Result<Pages> {
+        self.some_pages("sample=true")
+    }
+
+    pub(super) fn page_at(&self, path: &str) -> Result<Pages> {
+        self.some_pages(&format!("path={}", percent(path)))
+    }
+
+    fn some_pages(&self, choice: &str) -> Result<Pages> {
+        let [project, name] = [&self.source.project, &self.source.name].map(|text| percent(text));
+        let route = format!("/api/sources/pages?project={project}&source={name}&{choice}");
+        decode(&with_retries(|| self.client.get(&route))?)
+    }
+
     /// The stored text of a page, without the labels of its sections.
     pub(super) fn text_of(&self, key: &str) -> Result<String> {
         let [project, name] = [&self.source.project, &self.source.name].map(|text| percent(text));

@@ -135,6 +135,7 @@ pub(super) fn apply(
         Action::Erase { keys, relayed } => records.erase_for(site, keys, relayed),
         Action::NoteMoves(moves) => records.note_moves(site, moves),
         Action::MarkParts(all) => records.mark_parts(site, all),
+        Action::NoteImports(all) => records.note_imports(site, all),
         Action::Settle(keys) => records.settle(site, keys),
         Action::Withhold(keys) => records.withhold(keys),
         Action::Drop(keys) => keys

@@ -34,6 +34,7 @@ use super::statement::Fingerprint;
 /// | `ErasureConfirmed` | A peer's confirmations | Changes of share rules | 8 |
 /// | `MovedWording` | A peer's moves | Readers of a line's writer | 9 |
 /// | `WordsErased` | Erasures by text, here or at a peer, and restores | Imports of documents | 9 |
+/// | `ErasedAfterRemoval` | A peer's erasures | Imports of documents | 9 |
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RemovalFlag<'a> {
@@ -83,6 +84,8 @@ pub enum RemovalFlag<'a> {
     MovedWording(MemoryId, &'a str),
     /// A sentence, heading or tag of a document had an erased text. The fields are the digests of its project and of its words.
     WordsErased(u64, u64),
+    /// A peer has erased a memory that this site had removed, so the record of its removal does not name that peer.
+    ErasedAfterRemoval(MemoryId),
 }
 
 impl RemovalFlag<'_> {
@@ -132,6 +135,7 @@ impl RemovalFlag<'_> {
             Self::WordsErased(project, words) => {
                 hashed("", "\0words", &[project, words].map(u64::to_be_bytes).concat())
             }
+            Self::ErasedAfterRemoval(memory) => hashed("", "\0later", &memory.bytes()),
             Self::SectionSearched(memory) => hashed("", "\0searched", &memory.bytes()),
             Self::OnlyHistoryErased(memory) => hashed("", "\0history", &memory.bytes()),
             Self::ErasureConfirmed(peer, item) => hashed(peer, "\0confirmed", &item.bytes()),

@@ -277,6 +277,14 @@ impl SectionRow {
     }
 }
 
+/// When a source's whole folder was last imported, by the digests of its project and its name. From format 9.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FolderImport {
+    pub project: u64,
+    pub source: u64,
+    pub at: Millis,
+}
+
 /// A section's row with the marks that belong to it, on its way from a backup into a tenant. From format 9.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SectionRecord {

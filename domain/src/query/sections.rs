@@ -10,6 +10,10 @@ use crate::graph::section::{Presence, SectionKey, SectionLocation, SectionRow, p
 use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Row, TenantKey};
 
+/// A sample has so many pages, and so many rows of each.
+const SAMPLED_PAGES: usize = 100;
+const SAMPLED_ROWS: usize = 4;
+
 /// When the words of a section were written, as far as its file tells.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Written {
@@ -40,6 +44,26 @@ impl TenantRows<'_> {
             memory: MemoryId::from_bytes([byte; 16]),
         };
         self.sections_between(bound(0, 0), bound(u64::MAX, 0xff), limit)
+    }
+
+    /// The first rows of each of a source's first pages, at a fixed cost. Keys are digests, so those are spread over its folders.
+    #[doc(hidden)]
+    pub fn sampled_sections(&self, project: u64, source: u64) -> impl Iterator<Item = (SectionKey, SectionRow)> {
+        let key = move |page: u64, byte: u8| SectionKey {
+            project,
+            source,
+            page,
+            memory: MemoryId::from_bytes([byte; 16]),
+        };
+        let mut next = Some(0);
+        let pages = std::iter::from_fn(move || {
+            let mut rows = self.sections_between(key(next?, 0), key(u64::MAX, 0xff), SAMPLED_ROWS);
+            let page = rows.first()?.0.page;
+            rows.retain(|(key, _)| key.page == page);
+            next = page.checked_add(1);
+            Some(rows)
+        });
+        pages.take(SAMPLED_PAGES).flatten()
     }
 
     pub(crate) fn sections_between(

@@ -97,7 +97,10 @@ impl Command {
 fn is_of_format_9(command: &Command) -> bool {
     match command {
         Command::SetPolicy(_, policy) | Command::InstallPolicy(_, policy) => Projects::need_format_9(policy),
-        Command::Federate(federate) => matches!(federate.action, Action::NoteMoves(_) | Action::MarkParts(_)),
+        Command::Federate(federate) => matches!(
+            federate.action,
+            Action::NoteMoves(_) | Action::MarkParts(_) | Action::NoteImports(_)
+        ),
         Command::Forget(forget) => !forget.moves.is_empty(),
         Command::ChangeSections(change) => change.needs_format_9(),
         Command::Erasure(erasure) => match &erasure.step {
@@ -261,6 +264,7 @@ fn is_of_format_3(action: &Action) -> bool {
         | Action::HideSpans(..)
         | Action::NoteMoves(_)
         | Action::MarkParts(_)
+        | Action::NoteImports(_)
         | Action::Erase { .. }
         | Action::Settle(_) => true,
     }

@@ -37,6 +37,10 @@ pub(super) struct ListSources {
 pub(super) struct ListPages {
     #[serde(flatten)]
     source: SourceArguments,
+    /// Only the page with exactly this path, which costs the same in a source of any size
+    path: Option<Text<PATH_BYTES_MAX>>,
+    /// At most 100 pages, likewise. Only their paths and keys are exact
+    sample: bool,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -278,10 +282,11 @@ impl Operation for ListPages {
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let request = wire::ListSourcesRequest {
-            context: None,
             source: self.source.into_wire(cx).await?,
             lists_pages: true,
-            page: None,
+            path: self.path.map(|path| path.0).unwrap_or_default(),
+            is_sample: self.sample,
+            ..Default::default()
         };
         let reply = cx.send(request).await?;
         let mut output = Pages {
@@ -318,10 +323,10 @@ impl Operation for ListSections {
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let request = wire::ListSourcesRequest {
-            context: None,
             source: self.source.into_wire(cx).await?,
             lists_pages: true,
             page: Some(key_of("page", &self.page)?),
+            ..Default::default()
         };
         let sections = cx.send(request).await?.sections.into_iter().map(|memory| PageSection {
             id: id(&memory.id),

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::removal_flag::RemovalFlag;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::section::{SectionKey, SectionRow};
 use waggle_domain::state::tables::typed::TenantRows;
@@ -31,6 +32,8 @@ pub struct Guards {
     /// Those whose text is held, and their indexes by the words of each unit.
     pub(crate) doubtful: Vec<(SectionKey, SectionRow)>,
     pub(crate) doubtful_by_words: BTreeMap<u64, Vec<usize>>,
+    /// The erased sections whose marks this site never got. They are doubtful too.
+    pub(crate) unmarked: BTreeSet<MemoryId>,
     pub(crate) orphans: Orphans,
 }
 
@@ -58,6 +61,7 @@ impl Guards {
             erased: Vec::new(),
             doubtful: Vec::new(),
             doubtful_by_words: BTreeMap::new(),
+            unmarked: BTreeSet::new(),
             orphans: Orphans::default(),
         };
         let searched_at = rows.last_text_erasure();
@@ -72,20 +76,29 @@ impl Guards {
             }
             match StoredSection::of_row(rows, key, &row, now) {
                 Some(stored) if stored.correction == Some(Correction::Erased) => guards.erased.push((key, row)),
-                Some(stored) if stored.is_guard() => {
-                    for short in &row.place.units {
-                        let indexes = guards.doubtful_by_words.entry(short_words(*short)).or_default();
-                        indexes.push(guards.doubtful.len());
-                    }
-                    guards.doubtful.push((key, row));
-                }
+                Some(stored) if stored.is_guard() => guards.add_doubtful(key, row),
                 _ => {}
             }
         }
-        if guards.version.is_some() {
-            guards.orphans = Orphans::of(rows, project_keys, &known, searched_at);
+        if guards.version.is_none() {
+            return guards;
         }
+        for (key, row) in guards.erased.clone() {
+            if lacks_marks(rows, key.memory) {
+                guards.unmarked.insert(key.memory);
+                guards.add_doubtful(key, row);
+            }
+        }
+        guards.orphans = Orphans::of(rows, project_keys, &known, searched_at);
         guards
+    }
+
+    fn add_doubtful(&mut self, key: SectionKey, row: SectionRow) {
+        for short in &row.place.units {
+            let indexes = self.doubtful_by_words.entry(short_words(*short)).or_default();
+            indexes.push(self.doubtful.len());
+        }
+        self.doubtful.push((key, row));
     }
 
     pub(crate) fn are_current(&self, rows: TenantRows<'_>, project_keys: &[String]) -> bool {
@@ -96,6 +109,15 @@ impl Guards {
     pub fn bytes(&self) -> usize {
         ITEM_BYTES * (1 + self.erased.len() + self.doubtful.len() + self.orphans.ids.len())
     }
+}
+
+/// Whether a section was erased at a peer or before a tenant was copied, and no marks came with it. Format 8 cannot list its marks, and
+/// an erasure that crosses beside the feed has none. It may have been one by text, so any of the sentences may be the erased one.
+fn lacks_marks(rows: TenantRows<'_>, section: MemoryId) -> bool {
+    let last = rows.follow(section);
+    let was_removed_here = rows.removal(last).is_some_and(|removal| removal.site.is_empty());
+    let was_erased_here = was_removed_here && !rows.has_flag(RemovalFlag::ErasedAfterRemoval(last));
+    !was_erased_here && rows.erased_parts(last).is_none()
 }
 
 impl Orphans {

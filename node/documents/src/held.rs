@@ -138,7 +138,31 @@ impl Import<'_> {
                 doubtful.extend(&in_place_of(stored, matching, &own, &fresh) - &own);
             }
         }
+        doubtful.extend(self.under_doubtful_headings(matching, &fresh));
         doubtful.into_iter().collect()
+    }
+
+    /// A section repeats its headings. If it was erased without marks, each of them may have had the text, unless a live section has it.
+    fn under_doubtful_headings(&self, matching: &Matching<'_>, fresh: &BTreeSet<usize>) -> Vec<usize> {
+        let units = matching.units;
+        let mut suspects = BTreeSet::new();
+        for stored in &matching.stored {
+            if !self.guards().unmarked.contains(&stored.id) {
+                continue;
+            }
+            let with_words = stored.digests.iter().flat_map(|digest| matching.alike(*digest));
+            let with_heading = (0..units.all.len()).filter(|unit| units.heading(*unit) == stored.place.heading);
+            for unit in with_words.chain(with_heading) {
+                suspects.extend(outlines(units.label(unit)));
+            }
+        }
+        for stored in matching.stored.iter().filter(|stored| stored.is_live()) {
+            for outline in stored.memory.iter().flat_map(|memory| outlines(&memory.label)) {
+                suspects.remove(outline);
+            }
+        }
+        let is_doubtful = |unit: &usize| outlines(units.label(*unit)).any(|outline| suspects.contains(outline));
+        fresh.iter().copied().filter(is_doubtful).collect()
     }
 
     /// Whether the page lacks a unit of a guard that it had at its last import, and that may have had the erased text.
@@ -188,8 +212,15 @@ impl Import<'_> {
                 || (self.is_own(*key) && self.missing.contains(&key.page))
                 || units.text(unit).len() >= DISTINCT_BYTES_MIN
                 || (units.heading(unit) == row.place.heading && units.label(unit).contains(" › "));
-            has_words && is_related
+            has_words && is_related && (row.is_named || !self.went_with_its_importer(*key))
         })
+    }
+
+    /// An import without a source's name is erased whole with its importer, which says nothing about its text.
+    fn went_with_its_importer(&self, key: SectionKey) -> bool {
+        self.guards().unmarked.contains(&key.memory)
+            && !self.is_own(key)
+            && self.erased_elsewhere().iter().all(|(other, _)| *other != key)
     }
 
     /// The fresh units of sections that have a tombstone but no row.
@@ -250,6 +281,17 @@ impl Import<'_> {
     pub(crate) fn is_own(&self, key: SectionKey) -> bool {
         key.project == self.project_digest && key.source == self.source.digest()
     }
+}
+
+/// The headings of a label down to each level: "A" and "A › B" for "a.md › A › B".
+fn outlines(label: &str) -> impl Iterator<Item = &str> {
+    let headings = label.split_once(" › ").map_or("", |(_, headings)| headings);
+    let ends = headings
+        .match_indices(" › ")
+        .map(|(end, _)| end)
+        .chain([headings.len()]);
+    ends.filter_map(|end| headings.get(..end))
+        .filter(|outline| !outline.is_empty())
 }
 
 /// The fresh units that stand where a guard stood. `own` are the units that have its words.

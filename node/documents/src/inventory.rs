@@ -6,7 +6,9 @@ use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::{MemoryAttributes, Provenance};
 use waggle_domain::graph::memory::Memory;
-use waggle_domain::graph::section::{Presence, SectionKey, SectionLocation, SectionRow, page_of, unnamed_source};
+use waggle_domain::graph::section::{
+    Presence, SectionKey, SectionLocation, SectionRow, page_of, project_digest, unnamed_source,
+};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::vault::document_path;
 use waggle_formats::vault::documents::Source;
@@ -143,7 +145,30 @@ impl Inventory {
                 inventory.add_unindexed(Survey::of(rows, &copy), &copy);
             }
         }
-        for page in inventory.pages.values_mut() {
+        inventory.with_paths(rows)
+    }
+
+    /// Only the page with this path, if the source has rows of it.
+    pub fn of_path(rows: TenantRows<'_>, source: &Source, path: &str) -> Self {
+        let mut inventory = Self::default();
+        for copy in copies(rows, source) {
+            inventory.add_rows(rows.sections(&copy.project_key(), Some(copy.digest()), Some(copy.page_of(path))));
+        }
+        inventory.with_paths(rows)
+    }
+
+    /// Some pages, each with its first sections.
+    pub fn sample(rows: TenantRows<'_>, source: &Source) -> Self {
+        let mut inventory = Self::default();
+        for copy in copies(rows, source) {
+            let project = project_digest(&copy.project_key());
+            inventory.add_rows(rows.sampled_sections(project, copy.digest()).collect());
+        }
+        inventory.with_paths(rows)
+    }
+
+    fn with_paths(mut self, rows: TenantRows<'_>) -> Self {
+        for page in self.pages.values_mut() {
             if let Some(first) = page.sections.first().and_then(|id| rows.memory(*id)) {
                 let attributes = first.attributes();
                 attributes.document().unwrap_or_default().clone_into(&mut page.path);
@@ -153,7 +178,7 @@ impl Inventory {
                     .clone_into(&mut page.status);
             }
         }
-        inventory
+        self
     }
 
     /// The live sections of some pages. The whole source is read only for a page that has no rows, as one from before format 8.

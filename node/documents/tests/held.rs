@@ -272,3 +272,39 @@ fn an_erasure_inside_a_tag_marks_no_words_around_it() {
         shard.texts()
     );
 }
+
+#[test]
+fn a_sentence_or_heading_of_a_section_that_was_erased_without_marks_is_held() {
+    const SENTENCE: &str = "At night, call Volkov on his private number.";
+    let page = format!("# Night\nStay calm. {SENTENCE}\n{PETS}");
+    for is_at_peer in [true, false] {
+        let mut shard = Shard::new("wiki");
+        shard.import(&[("a.md", &page)]);
+        let section = shard.with("Volkov");
+        if is_at_peer {
+            shard.erase_at_peer(&section);
+        } else {
+            shard.erase(&section);
+        }
+        let longer = page.replace("# Pets", "\nLock the gate.\n# Pets");
+        let other = format!("# Duty\nThe rota is weekly. {SENTENCE}\n");
+        let reports = shard.import(&[("a.md", &longer), ("b.md", &other)]);
+        assert!(has(&shard, "rota is weekly") && !has(&shard, "Stay calm"));
+        for (report, words) in reports.iter().zip(["Lock the gate", "Volkov"]) {
+            let is_held = report.held.as_ref().is_some_and(|held| held.text.contains(words));
+            assert_eq!((is_held, has(&shard, words)), (is_at_peer, !is_at_peer), "{words}");
+        }
+    }
+}
+
+#[test]
+fn new_text_under_any_heading_of_such_a_section_is_held_unless_that_heading_is_stored() {
+    let mut shard = Shard::new("wiki");
+    let page = format!("# Volkov's case\n## Steps\nWrite to the court.\n{PETS}");
+    import(&mut shard, "a.md", &page);
+    let section = shard.with("court");
+    shard.erase_at_peer(&section);
+    let longer = page.replace("# Pets", "## Outcome\nIt was settled.\n# Pets") + "## Cats\nCats stay at home.\n";
+    assert!(import(&mut shard, "a.md", &longer).contains("settled"));
+    assert!(!has(&shard, "Volkov") && has(&shard, "Cats stay"));
+}

@@ -286,6 +286,13 @@ impl Shard {
         self.erasure(Step::Remove(vec![Target::Memory(memory.id)]));
     }
 
+    /// As an erasure arrives that brings no marks.
+    pub(super) fn erase_at_peer(&mut self, memory: &Memory) {
+        let step = Step::Remove(vec![Target::Memory(memory.id)]);
+        let erasure = Command::Erasure(Box::new(Erasure { tenant: tenant(), step }));
+        self.run(erasure, Principal("site:paris".to_owned()));
+    }
+
     pub(super) fn erase_text(&mut self, text: &str) {
         let matches = |stored: &str| stored.contains(text);
         let search = Search::Pattern(&matches);

@@ -84,6 +84,12 @@ impl Session {
                 }
             }
         }
+        if !response.imports.is_empty() {
+            let note = call::Kind::NoteImports(std::mem::take(&mut response.imports));
+            if let Err(error) = self.local(tenant, note).await {
+                tracing::debug!(peer = self.peer.name, %tenant, %error, "could not note a peer's imports");
+            }
+        }
         if let Some(rules) = response.rules.take() {
             self.federation.note_rules(&self.peer.name, tenant, rules);
         }

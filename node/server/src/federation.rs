@@ -5,6 +5,7 @@ mod background;
 mod branches;
 mod erasures;
 mod health;
+mod imports;
 mod list;
 mod members;
 pub(crate) mod names;

@@ -326,6 +326,7 @@ impl Persisted for Federate {
             Action::NoteSearch(at) => Case::NoteSearch(at.0),
             Action::Hide(all) => Case::Hide(federate::Hide { all: to_messages(all) }),
             Action::MarkParts(all) => Case::MarkParts(pb::AllErasedParts { all: to_messages(all) }),
+            Action::NoteImports(all) => Case::NoteImports(pb::FolderImports { all: to_messages(all) }),
             Action::NoteMoves(all) => Case::NoteMoves(pb::NoteMoves { all: to_messages(all) }),
             Action::HideSpans(deleted, all) => Case::HideSpans(federate::HideSpans {
                 deleted: deleted.iter().map(|id| id.bytes().to_vec()).collect(),
@@ -367,6 +368,7 @@ impl Persisted for Federate {
             Case::NoteSearch(at) => Action::NoteSearch(Millis(at)),
             Case::Hide(m) => Action::Hide(from_messages("hide.all", m.all)?),
             Case::MarkParts(m) => Action::MarkParts(from_messages("federate.parts", m.all)?),
+            Case::NoteImports(m) => Action::NoteImports(from_messages("federate.imports", m.all)?),
             Case::NoteMoves(m) => Action::NoteMoves(from_messages("federate.moves", m.all)?),
             Case::HideSpans(m) => Action::HideSpans(
                 ids("hide.deleted", &m.deleted, MemoryId::from_bytes)?,

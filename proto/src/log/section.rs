@@ -2,7 +2,9 @@
 
 use waggle_domain::base::id::{LinkId, MemoryId};
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::section::{ErasedParts, Presence, SectionKey, SectionLocation, SectionRecord, SectionRow};
+use waggle_domain::graph::section::{
+    ErasedParts, FolderImport, Presence, SectionKey, SectionLocation, SectionRecord, SectionRow,
+};
 use waggle_domain::state::sections::{ChangeSections, Ending, Revision};
 
 use super::generated as pb;
@@ -57,6 +59,26 @@ impl Persisted for SectionRow {
             digests: digests.iter().map(|bytes| u128::from_be_bytes(*bytes)).collect(),
             reader: m.reader,
             lost_units: m.lost_units,
+        })
+    }
+}
+
+impl Persisted for FolderImport {
+    type Message = pb::FolderImport;
+
+    fn to_message(&self) -> Self::Message {
+        pb::FolderImport {
+            project: self.project,
+            source: self.source,
+            at: self.at.0,
+        }
+    }
+
+    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
+        Ok(Self {
+            project: m.project,
+            source: m.source,
+            at: Millis(m.at),
         })
     }
 }

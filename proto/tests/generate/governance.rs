@@ -57,6 +57,9 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
     ("federate_mark_parts", |draw| {
         draw.federate(|draw| Action::MarkParts(draw.list(Draw::erased_parts)))
     }),
+    ("federate_note_imports", |draw| {
+        draw.federate(|draw| Action::NoteImports(draw.list(Draw::folder_import)))
+    }),
     ("federate_erase", |draw| {
         draw.federate(|draw| Action::Erase {
             keys: vec![draw.record_key()],

@@ -2,7 +2,9 @@
 
 use waggle_domain::base::id::{ErasedId, LinkId, MemoryId};
 use waggle_domain::governance::erasure::{Erasure, Step, Target};
-use waggle_domain::graph::section::{ErasedParts, Presence, SectionKey, SectionLocation, SectionRecord, SectionRow};
+use waggle_domain::graph::section::{
+    ErasedParts, FolderImport, Presence, SectionKey, SectionLocation, SectionRecord, SectionRow,
+};
 use waggle_domain::state::command::Command;
 use waggle_domain::state::recovery::{Difference, RemovalRow};
 use waggle_domain::state::sections::{ChangeSections, Ending, Revision};
@@ -74,6 +76,14 @@ impl Draw {
             spares_body: self.flag(),
             is_in_heading: self.flag(),
             holders: self.list(Self::text),
+        }
+    }
+
+    pub(super) fn folder_import(&mut self) -> FolderImport {
+        FolderImport {
+            project: self.u64(),
+            source: self.u64(),
+            at: self.time(),
         }
     }
 

@@ -2,6 +2,7 @@
 
 use anyhow::Result;
 use serde_json::json;
+use waggle_tests::metrics;
 
 use super::{IMPORT, Office, attempt};
 
@@ -97,5 +98,35 @@ async fn erased_text_does_not_return_as_a_whole_note_or_through_a_vault() -> Res
             "{documents} {path}: {report}"
         );
     }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_page_is_listed_and_imported_without_reading_its_source() -> Result<()> {
+    const PAGES: usize = 40;
+    const PARTS: usize = 50;
+    let office = Office::start().await?;
+    for page in 0..PAGES {
+        let text = String::from_iter((0..PARTS).map(|part| format!("## V{part}\n{page}-{part}.\n")));
+        office.write(&format!("wiki/{page}.md"), &text)?;
+    }
+    office.import("wiki").await?;
+    let route = "/api/sources/pages?project=handbook&source=wiki";
+    let listed = office.ben.get(&format!("{route}&path=7.md")).await?;
+    assert_eq!(listed["pages"].as_array().map(Vec::len), Some(1));
+    assert_eq!(listed["pages"][0]["sections"], PARTS);
+
+    // The least of several, because background jobs read rows too.
+    let mut least = f64::MAX;
+    let rows_read = async || {
+        let page = metrics::page(&office.dev.admin_url).await?;
+        anyhow::Ok(metrics::sum(&page, "waggle_storage_rows_read_total", ""))
+    };
+    for _ in 0..3 {
+        let before = rows_read().await?;
+        assert_eq!(office.import("wiki/7.md").await?["page"], "7.md");
+        least = least.min(rows_read().await? - before);
+    }
+    assert!(least < (PAGES * PARTS) as f64, "{least}");
     Ok(())
 }

@@ -1,11 +1,14 @@
 //! What an erasure and a clear reach once the rules have changed.
 
+use std::path::Path;
+
 use anyhow::{Result, ensure};
 use serde_json::json;
 use waggle_tests::company::{ALL, Caller, text};
 use waggle_tests::operator::Operator;
-use waggle_tests::server::Dev;
+use waggle_tests::server::{Dev, isolated};
 use waggle_tests::site::{Site, eventually};
+use waggle_tests::workspace;
 
 use super::operating::{pair, reports};
 
@@ -182,5 +185,56 @@ async fn a_clear_names_the_sites_that_lose_records_and_evict_counts_what_it_keep
     .await?;
     b.run("unshare a *").await?;
     assert_eq!(b.run("evict a p").await?["kept"], 1);
+    one.stop().and(two.stop())
+}
+
+/// Imports one folder with these pages, with the server's own key.
+fn import(dev: &Dev, folder: &Path, project: &str, pages: &[(&str, &str)]) -> Result<()> {
+    std::fs::create_dir_all(folder)?;
+    for (name, text) in pages {
+        std::fs::write(folder.join(name), text)?;
+    }
+    let mut command = isolated(&workspace::binary()?, folder);
+    command.args(["import", "--documents", "--source", "wiki", "--project", project]);
+    command.env("WAGGLE_URL", &dev.mcp_url).env("WAGGLE_KEY", &dev.api_key);
+    let output = command.arg(folder).output()?;
+    ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_peer_spares_an_imported_source_and_holds_what_an_owed_erasure_took() -> Result<()> {
+    const SENTENCE: &str = "At night, call zqvolkov on his private number.";
+    let folder = tempfile::tempdir()?;
+    let ([a, b], [one, two]) = pair(folder.path()).await?;
+    let wiki = folder.path().join("wiki");
+    let night = format!("# Night\nStay calm. {SENTENCE}\n# Pets\nDogs are welcome.\n");
+    import(&one, &wiki, "p", &[("night.md", &night)])?;
+    b.holds("zqvolkov", true).await?;
+    let theirs = Operator::of(&two)?;
+    theirs.run("retention set --enabled true --days 90").await?;
+    eventually(async || {
+        let status = theirs.run("retention status").await?;
+        ensure!(status["spared_sources"] == 1, "{status}");
+        Ok(())
+    })
+    .await?;
+
+    // The leader keeps what this import has read of the erasures.
+    let own = folder.path().join("own");
+    import(
+        &two,
+        &own,
+        "p",
+        &[("night.md", &night), ("lunch.md", "Lunch is at noon.")],
+    )?;
+    a.run("unshare b *").await?;
+    let (code, _, errors) = Operator::of(&one)?.attempt("erase --stdin", "zqvolkov").await?;
+    ensure!(code == Some(0), "{errors}");
+    b.holds("zqvolkov", false).await?;
+    let duty = format!("# Duty\nThe rota is weekly. {SENTENCE}\n");
+    import(&two, &own, "p", &[("duty.md", &duty)])?;
+    let left = b.export().await?;
+    assert!(left.contains("rota is weekly") && !left.contains("zqvolkov"), "{left}");
     one.stop().and(two.stop())
 }

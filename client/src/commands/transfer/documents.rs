@@ -37,6 +37,8 @@ const KEYS_MAX: usize = 10_000;
 /// The wait for vectors ends when none has come for this long.
 const STALL_TIME: Duration = Duration::from_secs(60);
 const POLL_TIMES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
+/// A pause lasts at least this many times as long as the poll before it.
+const PAUSE_PER_POLL: u32 = 20;
 
 pub(super) struct Request<'a> {
     pub(super) path: &'a Path,
@@ -70,8 +72,7 @@ pub(super) fn import(
     let mut missing = Missing::default();
     let mut stored = Pages::default();
     if is_named {
-        stored = sources.pages(true)?;
-        paths::assign(request, &mut chosen, &stored, &sources)?;
+        stored = paths::assign(request, &mut chosen, &sources, support)?;
     }
     if support == Support::Pages && chosen.pages.iter().any(|file| is_converted(&file.path)) {
         chosen.keep_converted_pages(&request.source, &sources.pages(false)?);
@@ -107,7 +108,11 @@ pub(super) fn import(
         tally.add_vault(&send_vault(&vault::upload_of_documents(&chosen.notes)?)?);
     }
     if tally.has_new_text() && !request.dry_run {
-        tally.pending_vectors = wait_for_vectors(&sources, progress)?;
+        let list = || match chosen.pages.as_slice() {
+            [file] if is_named && support == Support::HeldText => sources.page_at(&file.path),
+            _ => sources.pages(false),
+        };
+        tally.pending_vectors = wait_for_vectors(list, progress)?;
     }
     if is_named && chosen.is_folder && !request.dry_run {
         tally.unnamed_pages = sources.pages(true)?.unnamed_pages;
@@ -287,12 +292,13 @@ fn key_of(source: &Source, path: &str) -> String {
 }
 
 /// Until then, only their words find the new sections. Returns how many still wait.
-fn wait_for_vectors(sources: &Sources<'_>, progress: &Progress) -> Result<u64> {
+fn wait_for_vectors(list: impl Fn() -> Result<Pages>, progress: &Progress) -> Result<u64> {
     let (mut interval, longest) = POLL_TIMES;
     let mut last = (u64::MAX, Instant::now());
     loop {
+        let asked_at = Instant::now();
         // The import is complete, and its key may only write.
-        let pending = sources.pages(false).map_or(0, |pages| pages.pending_vectors);
+        let pending = list().map_or(0, |pages| pages.pending_vectors);
         if pending < last.0 {
             last = (pending, Instant::now());
         }
@@ -303,7 +309,9 @@ fn wait_for_vectors(sources: &Sources<'_>, progress: &Progress) -> Result<u64> {
             &format!("all pages are stored; {pending} vectors remain, which need not be waited for"),
             None,
         );
-        pause(interval)?;
+        // Listing a large source would take the time that its vectors need.
+        let rest = asked_at.elapsed() * PAUSE_PER_POLL;
+        pause(interval.max(rest.min(STALL_TIME / 2)))?;
         interval = longest.min(2 * interval);
     }
 }

@@ -241,6 +241,7 @@ fn of_federation(federate: &Federate) -> Option<Activity> {
         | Action::HideSpans(..)
         | Action::NoteMoves(_)
         | Action::MarkParts(_)
+        | Action::NoteImports(_)
         | Action::Settle(_) => {
             return None;
         }

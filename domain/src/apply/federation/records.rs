@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::reach::Cause;
 use crate::apply::removal;
-use crate::apply::transaction::Transaction;
+use crate::apply::transaction::{Transaction, section_rows};
 use crate::base::format::FormatVersion;
 use crate::base::id::MemoryId;
 use crate::base::time::{Millis, Stamp};
@@ -203,6 +203,9 @@ impl<'t, 'a> Records<'t, 'a> {
                 && !self.tx.rows().has_flag_key(*mark)
         }) {
             self.tx.set_flag_key(mark);
+            if let RecordKey::Memory(id) = record.key {
+                section_rows::note_peers_erasure(self.tx, id);
+            }
             record.key.item().into_iter().for_each(|id| removal::erase(self.tx, id));
             self.send_again(record.key);
         }

@@ -17,11 +17,12 @@ use crate::governance::erasure::record::{ErasureRecord, SelectorKind};
 use crate::graph::attributes::Provenance;
 use crate::graph::hidden::HiddenSpans;
 use crate::graph::memory::{Evidence, Memory, Version};
-use crate::graph::removal::{HiddenPassages, RemovalCause};
-use crate::graph::section::{ErasedParts, project_digest};
+use crate::graph::removal::{HiddenPassages, RemovalCause, RemovalKey};
+use crate::graph::section::{ErasedParts, FolderImport, project_digest};
 use crate::query::erasure::contribution::without_peers_edit;
 use crate::query::erasure::records::ErasedNames;
 use crate::query::ownership::{Act, Sources, is_evicted};
+use crate::state::recovery::RemovalRow;
 
 impl Records<'_, '_> {
     /// A batch tells a peer of an erasure by text. Repeating the last record makes one, even if that erasure found nothing.
@@ -137,6 +138,17 @@ impl Records<'_, '_> {
                     parts.spares_body &= rows.has_flag(RemovalFlag::OnlyHistoryErased(parts.section));
                 }
                 section_rows::mark_parts(self.tx, &parts);
+            }
+        }
+    }
+
+    /// An unchanged folder sends no records, so retention here would take what the peer keeps in step.
+    pub(super) fn note_imports(&mut self, peer: &str, all: &[FolderImport]) {
+        for import in all {
+            if self.tx.rows().is_new_import(peer, import) {
+                let at = import.at.min(self.tx.now);
+                let key = RemovalKey::FolderImported(import.project, import.source);
+                removal::put(self.tx, key, RemovalRow::Time(at));
             }
         }
     }

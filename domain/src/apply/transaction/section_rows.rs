@@ -3,6 +3,7 @@
 use super::Transaction;
 use crate::apply::removal;
 use crate::base::format::FormatVersion;
+use crate::base::id::MemoryId;
 use crate::base::removal_flag::RemovalFlag;
 use crate::federation::RecordKey;
 use crate::graph::memory::Memory;
@@ -100,6 +101,17 @@ pub(in crate::apply) fn note_guards_changed(tx: &mut Transaction<'_>) {
     if tx.format >= FormatVersion::NINTH {
         let at = tx.now.max(tx.rows().guards_changed_at().plus(1));
         removal::put(tx, RemovalKey::GuardsChanged, RemovalRow::Time(at));
+    }
+}
+
+/// The memory may be a section, of which the peer's erasure need not bring marks.
+pub(in crate::apply) fn note_peers_erasure(tx: &mut Transaction<'_>, id: MemoryId) {
+    if tx.format < FormatVersion::NINTH {
+        return;
+    }
+    note_guards_changed(tx);
+    if tx.rows().removal(id).is_some_and(|removal| removal.site.is_empty()) {
+        tx.set_flag(RemovalFlag::ErasedAfterRemoval(id));
     }
 }
 

@@ -3,9 +3,11 @@
 use crate::base::id::MemoryId;
 use crate::base::removal_flag::RemovalFlag;
 use crate::base::time::Millis;
+use crate::federation::RecordKey;
 use crate::governance::erasure::record::SelectorKind;
 use crate::graph::removal::RemovalKey;
-use crate::graph::section::{ErasedParts, Presence, SectionKey, SectionRecord, SectionRow};
+use crate::graph::section::{ErasedParts, FolderImport, Presence, SectionKey, SectionRecord, SectionRow};
+use crate::query::federation::feed::Outbound;
 use crate::state::recovery::RemovalRow;
 use crate::state::tables::typed::TenantRows;
 
@@ -76,17 +78,53 @@ impl TenantRows<'_> {
     /// The number of sources with sections that a retention run with this cutoff spares.
     #[doc(hidden)]
     pub fn spared_sources(&self, cutoff: Millis) -> u64 {
-        let [first, last] = [0, u64::MAX].map(|digest| RemovalKey::FolderImported(digest, digest));
         let mut count = 0;
-        for (key, _) in self.removal_range(first, last, usize::MAX) {
-            if let RemovalKey::FolderImported(project, source) = key
-                && self.folder_imported_by(project, source) >= Some(cutoff)
-            {
-                let rows = self.first_sections(project, Some(source), None, usize::MAX);
+        for import in self.folder_imports() {
+            if import.at.plus(IMPORT_TIME_STEP) >= cutoff {
+                let rows = self.first_sections(import.project, Some(import.source), None, usize::MAX);
                 count += u64::from(rows.iter().any(|(_, row)| row.presence == Presence::Live));
             }
         }
         count
+    }
+
+    fn folder_imports(&self) -> Vec<FolderImport> {
+        let [first, last] = [0, u64::MAX].map(|digest| RemovalKey::FolderImported(digest, digest));
+        let mut all = Vec::new();
+        for entry in self.removal_range(first, last, usize::MAX) {
+            if let (RemovalKey::FolderImported(project, source), RemovalRow::Time(at)) = entry {
+                all.push(FolderImport { project, source, at });
+            }
+        }
+        all
+    }
+
+    /// Any live section, which stands for its source.
+    fn section_of(&self, import: &FolderImport) -> Option<MemoryId> {
+        let mut sample = self.sampled_sections(import.project, import.source);
+        let (key, _) = sample.find(|(_, row)| row.presence == Presence::Live)?;
+        Some(key.memory)
+    }
+
+    /// The latest imports, of the sources whose sections a peer is sent.
+    #[doc(hidden)]
+    pub fn imports_for(&self, feed: &Outbound<'_>, limit: usize) -> Vec<FolderImport> {
+        let mut all = self.folder_imports();
+        all.sort_by_key(|import| std::cmp::Reverse(import.at));
+        all.truncate(limit);
+        let is_sent = |id: MemoryId| feed.record(RecordKey::Memory(id)).is_some();
+        all.retain(|import| self.section_of(import).is_some_and(is_sent));
+        all
+    }
+
+    /// Whether a peer's import is a step later than the one that this site knows, and is of a source that it receives from there.
+    #[doc(hidden)]
+    pub fn is_new_import(&self, peer: &str, import: &FolderImport) -> bool {
+        if self.folder_imported_by(import.project, import.source) >= Some(import.at) {
+            return false;
+        }
+        let section = self.section_of(import).and_then(|id| self.memory(id));
+        section.is_some_and(|section| self.sharing(peer).of_project(&section.scope.project).receive)
     }
 
     /// A row as another tenant needs it, which has neither this one's trash nor the times of its erasures.

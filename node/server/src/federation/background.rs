@@ -52,6 +52,7 @@ struct Connections {
 
 impl Job for Connections {
     const NAME: &str = "peer_connections";
+    const CALLS_PEERS: bool = true;
     const INTERVAL: Duration = ROUND_EVERY;
 
     async fn run(&mut self, round: &mut Round) {
@@ -87,6 +88,7 @@ struct TenantPolicies(Arc<Site>, BTreeMap<TenantId, u64>, Receiver<Arc<Directory
 
 impl Job for TenantPolicies {
     const NAME: &str = "tenant_policies";
+    const CALLS_PEERS: bool = true;
     const INTERVAL: Duration = FETCH_EVERY;
     /// The other tenants wait as long as the one that failed.
     const BACKOFF_MAX: Duration = FETCH_EVERY;

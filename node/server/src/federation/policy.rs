@@ -391,6 +391,7 @@ pub(super) struct ClusterPolicy(pub(super) Arc<Site>, pub(super) BTreeMap<ShardI
 
 impl Job for ClusterPolicy {
     const NAME: &str = "cluster_policy";
+    const CALLS_PEERS: bool = true;
     const INTERVAL: Duration = ROUND_EVERY;
     const BACKOFF_MAX: Duration = ROUND_EVERY;
 

@@ -54,6 +54,7 @@ impl Feed<'_> {
                     .await?
             }
             Kind::Erased(page) => return self.take_erasures(page).await,
+            Kind::NoteImports(imports) => self.note_imports(&imports).await?,
             Kind::Deletions(request) => return self.deletions(request).await,
             Kind::NotReceiving(is_so) => self.note_not_receiving(is_so).await?,
             Kind::Install(policy) => reply.scanning = self.install(decode_policy(&policy)?).await?,
@@ -240,6 +241,7 @@ impl Feed<'_> {
             }
             if request.known_names.is_some() {
                 response.decisions = Box::pin(self.decisions(request.known_decisions)).await?;
+                response.imports = Box::pin(self.imports(Arc::clone(&request))).await?;
                 Box::pin(self.add_names(request, &mut response)).await?;
             }
             return Ok(Reply {

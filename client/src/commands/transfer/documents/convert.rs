@@ -26,7 +26,7 @@ const TIME_MAX: Duration = Duration::from_secs(60);
 
 /// A file that has only pictures, such as a scan. Importing it again would not help.
 #[derive(Debug, thiserror::Error)]
-#[error("has no text, so it may be a scan; run text recognition on it first")]
+#[error("has no text, so it is empty or may be a scan; a scan needs text recognition first")]
 pub(super) struct NoText;
 
 #[derive(Clone, Debug, Default, serde::Deserialize)]

@@ -10,14 +10,15 @@ use anyhow::Result;
 use unicode_normalization::UnicodeNormalization as _;
 use waggle_formats::vault::documents::Syntax;
 
-use super::choose::Chosen;
+use super::choose::{Chosen, File};
 use super::{Request, key_of};
-use crate::commands::source::{Page, Pages, Sources};
+use crate::commands::source::{Page, Pages, Sources, Support};
 use crate::failure::{self, Failure};
 use crate::project::relative;
 
 /// The pages that are looked for beside a single file, to learn where its folder starts.
 const LOOKED_FOR_MAX: usize = 200;
+const SAMPLE_MIN: usize = 20;
 /// The pages that the refusal of an ambiguous file names.
 const NAMED_MAX: usize = 5;
 
@@ -31,37 +32,83 @@ fn usage(what: String, next: &str) -> anyhow::Error {
         .into()
 }
 
-/// For a source with a name.
-pub(super) fn assign(request: &Request<'_>, chosen: &mut Chosen, stored: &Pages, sources: &Sources<'_>) -> Result<()> {
-    match (chosen.pages.as_mut_slice(), request.page) {
-        (_, Some(_)) if chosen.is_folder => {
-            return Err(usage("--page is for a single file".to_owned(), "leave it out"));
-        }
-        ([file], Some(page)) if !chosen.is_folder => {
-            let extension = |path: &str| path.rsplit_once('.').map(|(_, end)| end.to_lowercase());
-            let is_markdown = |path: &str| Syntax::of(path) == Some(Syntax::Markdown);
-            if extension(page) != extension(&file.path) && !(is_markdown(page) && is_markdown(&file.path)) {
-                return Err(usage(
-                    format!("{page:?} is another kind of file"),
-                    "give --page the file's extension",
-                ));
-            }
-            page.clone_into(&mut file.path);
-        }
-        ([file], None) if !chosen.is_folder => {
-            let (path, of_other_folder) = page_of_file(&file.place, &stored.pages)?;
-            // The import reports a file that cannot be read.
-            if let Some(page) = of_other_folder
-                && let Ok(text) = file.read().map(|read| read.text)
-                && !share_half(&sources.text_of(&page.key)?, &text)
-            {
-                let what = format!("the page {path} has this file's name, but another folder and other text");
-                return Err(usage(what, "name the page to replace, or a new one, with --page PATH"));
-            }
-            file.path = path;
-        }
-        _ => {}
+/// For a source with a name. Returns the stored pages that the import must know, which for a single file need not be all.
+pub(super) fn assign(
+    request: &Request<'_>,
+    chosen: &mut Chosen,
+    sources: &Sources<'_>,
+    support: Support,
+) -> Result<Pages> {
+    if chosen.is_folder && request.page.is_some() {
+        return Err(usage("--page is for a single file".to_owned(), "leave it out"));
     }
+    let stored = match chosen.pages.as_mut_slice() {
+        [file] if !chosen.is_folder => place_file(file, request.page, sources, support)?,
+        _ => sources.pages(true)?,
+    };
+    respell(request, chosen, &stored);
+    Ok(stored)
+}
+
+/// The whole source is listed only if the file's page must be looked for by its name.
+fn place_file(file: &mut File, page: Option<&str>, sources: &Sources<'_>, support: Support) -> Result<Pages> {
+    let lists_one = support == Support::HeldText;
+    let mut known = page.map(str::to_owned);
+    if let Some(page) = page {
+        check_kind(page, &file.path)?;
+    } else if lists_one {
+        let sample = sources.sample()?.pages;
+        // A few pages may lie beside the file by chance, and a source of so few costs little to list.
+        known = path_in_copy(&file.place, &sample).filter(|_| sample.len() >= SAMPLE_MIN);
+    }
+    if let Some(path) = known {
+        file.path = path;
+        return if lists_one {
+            spellings_of(&file.path, sources)
+        } else {
+            sources.pages(true)
+        };
+    }
+    let stored = sources.pages(true)?;
+    let (path, of_other_folder) = page_of_file(&file.place, &stored.pages)?;
+    // The import reports a file that cannot be read.
+    if let Some(page) = of_other_folder
+        && let Ok(text) = file.read().map(|read| read.text)
+        && !share_half(&sources.text_of(&page.key)?, &text)
+    {
+        let what = format!("the page {path} has this file's name, but another folder and other text");
+        return Err(usage(what, "name the page to replace, or a new one, with --page PATH"));
+    }
+    file.path = path;
+    Ok(stored)
+}
+
+fn check_kind(page: &str, file: &str) -> Result<()> {
+    let extension = |path: &str| path.rsplit_once('.').map(|(_, end)| end.to_lowercase());
+    let is_markdown = |path: &str| Syntax::of(path) == Some(Syntax::Markdown);
+    if extension(page) == extension(file) || (is_markdown(page) && is_markdown(file)) {
+        return Ok(());
+    }
+    let what = format!("{page:?} is another kind of file");
+    Err(usage(what, "give --page the file's extension"))
+}
+
+/// The pages under each spelling of a path.
+fn spellings_of(path: &str, sources: &Sources<'_>) -> Result<Pages> {
+    let mut all = Pages::default();
+    for spelling in BTreeSet::from([path.to_owned(), composed(path), path.nfd().collect()]) {
+        let found = sources.page_at(&spelling)?;
+        all.pages.extend(found.pages);
+        all.gone.extend(found.gone);
+    }
+    // A stored path may mix both forms, and only the whole list shows that one.
+    if all.pages.is_empty() && !path.nfd().eq(path.nfc()) {
+        return sources.pages(true);
+    }
+    Ok(all)
+}
+
+fn respell(request: &Request<'_>, chosen: &mut Chosen, stored: &Pages) {
     let keys = BTreeSet::from_iter(stored.pages.iter().map(|page| &page.key).chain(&stored.gone));
     let spellings = BTreeMap::from_iter(stored.pages.iter().map(|page| (composed(&page.path), &page.path)));
     let present = BTreeSet::from_iter(chosen.pages.iter().map(|file| file.path.clone()));
@@ -82,7 +129,6 @@ pub(super) fn assign(request: &Request<'_>, chosen: &mut Chosen, stored: &Pages,
             *path = other;
         }
     }
-    Ok(())
 }
 
 /// Whether the words that both texts have make half of each. Longer words count for more.
@@ -105,21 +151,24 @@ fn share_half(one: &str, other: &str) -> bool {
     2 * bytes(&(&one & &other)) >= bytes(&one).max(bytes(&other))
 }
 
-/// The path in the source of a file that is imported alone, and the page that has it if that lies in another folder than the file.
-fn page_of_file<'a>(file: &Path, pages: &'a [Page]) -> Result<(String, Option<&'a Page>)> {
-    // Where most other pages lie around it, it is in a copy of the whole folder.
+/// Where most other pages lie around a file, it is in a copy of the whole folder, and has its path from there.
+fn path_in_copy(file: &Path, pages: &[Page]) -> Option<String> {
     for root in file.ancestors().skip(1) {
         let own = relative(root, file);
-        let others = Vec::from_iter(
-            pages
-                .iter()
-                .filter(|page| composed(&page.path) != composed(&own))
-                .take(LOOKED_FOR_MAX),
-        );
+        let others = pages.iter().filter(|page| composed(&page.path) != composed(&own));
+        let others = Vec::from_iter(others.take(LOOKED_FOR_MAX));
         let found = others.iter().filter(|page| root.join(&page.path).is_file()).count();
         if 2 * found > others.len() {
-            return Ok((own, None));
+            return Some(own);
         }
+    }
+    None
+}
+
+/// The path in the source of a file that is imported alone, and the page that has it if that lies in another folder than the file.
+fn page_of_file<'a>(file: &Path, pages: &'a [Page]) -> Result<(String, Option<&'a Page>)> {
+    if let Some(path) = path_in_copy(file, pages) {
+        return Ok((path, None));
     }
     let own = relative(Path::new(file.ancestors().last().unwrap_or(file)), file);
     let ends = Vec::from_iter(own.rsplit('/').map(composed));

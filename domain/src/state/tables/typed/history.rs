@@ -39,7 +39,18 @@ impl TenantRows<'_> {
 
     /// Changes from `newest` downwards with their numbers, newest first.
     pub fn changes_back(&self, newest: u64, limit: usize) -> Vec<(u64, Change)> {
-        let (from, to) = (self.key(TenantKey::Change(1)), self.key(TenantKey::Change(newest)));
+        self.changes_between(1, newest, limit)
+    }
+
+    /// Those of the tenant's latest changes that the caller sees. Unlike a limit, this bounds the rows that are read.
+    #[doc(hidden)]
+    pub fn latest_changes(&self, count: u64) -> Vec<(u64, Change)> {
+        let newest = self.state().changes;
+        self.changes_between(newest.saturating_sub(count) + 1, newest.max(1), usize::MAX)
+    }
+
+    fn changes_between(&self, oldest: u64, newest: u64, limit: usize) -> Vec<(u64, Change)> {
+        let (from, to) = (self.key(TenantKey::Change(oldest)), self.key(TenantKey::Change(newest)));
         self.tables
             .scan_back(&from, &to, limit)
             .into_iter()

@@ -34,7 +34,17 @@ pub(in crate::rpc) async fn handle(
         keys.retain(|key| rows.project(key).is_some() && !(is_end_user && key.is_empty()));
         Ok(match (keys.first(), request.page) {
             (Some(_), Some(page)) => sections_of(rows, &source, page, engine.now(rows)),
-            (Some(_), None) if request.lists_pages => pages_of(rows, &source, engine.now(rows)),
+            (Some(_), None) if !request.path.is_empty() => {
+                pages_of(rows, Inventory::of_path(rows, &source, &request.path))
+            }
+            (Some(_), None) if request.is_sample => pages_of(rows, Inventory::sample(rows, &source)),
+            (Some(_), None) if request.lists_pages => {
+                let mut reply = pages_of(rows, Inventory::of(rows, &source));
+                if source.is_named() && !source.folder.is_empty() {
+                    reply.corrected.extend(corrected_pages(rows, &source, engine.now(rows)));
+                }
+                reply
+            }
             _ => sources_of(rows, &keys),
         })
     })
@@ -64,17 +74,13 @@ fn sources_of(rows: TenantRows<'_>, keys: &[String]) -> ListSourcesReply {
     reply
 }
 
-fn pages_of(rows: TenantRows<'_>, source: &Source, now: Millis) -> ListSourcesReply {
-    let inventory = Inventory::of(rows, source);
+fn pages_of(rows: TenantRows<'_>, inventory: Inventory) -> ListSourcesReply {
     let mut reply = ListSourcesReply {
         pending_vectors: count(inventory.pending_vectors(rows)),
         unnamed_pages: count(inventory.unnamed_pages),
         has_nothing_to_take_over: inventory.has_nothing_to_take_over,
         ..ListSourcesReply::default()
     };
-    if source.is_named() && !source.folder.is_empty() {
-        reply.corrected.extend(corrected_pages(rows, source, now));
-    }
     for (key, page) in inventory.pages {
         let [first, last] = [page.sections.first(), page.sections.last()].map(|id| rows.memory(*id?));
         reply.pages.push(Page {
