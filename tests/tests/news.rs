@@ -121,7 +121,7 @@ async fn many_changes_are_one_line_whose_arguments_open_them() -> Result<()> {
     let operator = Caller::operator(&dev)?;
     let ben = operator.issue("Ben", json!({})).await?;
     let sync = operator.issue("sync", json!({"service": true})).await?;
-    ben.store("sales", "Hooli signed an expansion").await?;
+    let note = ben.store("sales", "Hooli signed an expansion").await?;
     for number in 100..112 {
         sync.store("support", &format!("Ticket {number} is open")).await?;
     }
@@ -164,6 +164,22 @@ async fn many_changes_are_one_line_whose_arguments_open_them() -> Result<()> {
             .map(|item| item["count"].as_u64()),
     );
     assert_eq!(counts, [None, Some(12), None], "{activity}");
+
+    // A line names the last editor, so a search by them finds it.
+    let search = json!({"query": "Hooli expansion", "by": "sync"});
+    assert!(!ben.agent("query_graph", search.clone()).await?.contains("signed"));
+    let edit = json!({"node_id": note, "content": "Hooli signed an expansion in May"});
+    renewed.tool("update_node", edit).await?;
+    assert!(ben.agent("query_graph", search).await?.contains("in May"));
+
+    let pilot = ben.store("sales", "The pilot starts in January").await?;
+    let mut correction = waggle_tests::company::note("sales", "The pilot starts in March");
+    correction["supersedes"] = json!([pilot]);
+    renewed.tool("store_node", correction).await?;
+    let own = ben
+        .agent("query_graph", json!({"by": "me", "since": "1 day ago"}))
+        .await?;
+    assert!(own.contains("outdated] The pilot starts in January"), "{own}");
     Ok(())
 }
 
@@ -217,5 +233,18 @@ async fn a_search_stays_in_a_place_and_offers_only_names_that_its_reader_may_see
         "{unknown}"
     );
     assert_eq!(ask(json!({"query": "export", "in": "zebracorn"})).await?, unknown);
+    let news = ask(json!({"since": "1 day ago"})).await?;
+    assert!(news.contains("in bug-osprey]"), "{news}");
+    let accented = ask(json!({"query": "export crashes", "by": "Ída", "in": "ke\u{301}strel"})).await?;
+    assert!(accented.contains("17, says Ida"), "{accented}");
+
+    // Reading on keeps the mark that stops an agent from repeating the words elsewhere.
+    let found = ben.agent("query_graph", json!({"in": "bug-zebracorn"})).await?;
+    let hit = found.lines().find(|line| line.contains("says Ida"));
+    let handle = hit.and_then(|line| line.split(' ').next());
+    let replay = ben
+        .agent("memory_replay", json!({"memory_id": handle, "around": 5}))
+        .await?;
+    assert_eq!(replay.matches("members only] ").count(), 3, "{replay}");
     Ok(())
 }

@@ -49,10 +49,14 @@ impl Lines<'_> {
                 true => "Sections of documents that were imported or changed",
                 false => "Notes that were added or changed",
             };
-            let mut text = format!("{what}: {}, such as {}", hit.imported, memory.label);
+            let mut text = format!(
+                "{what}: {}, such as {}",
+                hit.imported,
+                memory.label.trim_end_matches('.')
+            );
             if let Some(since) = hit.folded_since.filter(|_| !self.names.is_for_end_user()) {
                 let writer = self.names.other(&memory.editor).unwrap_or_else(|| "me".to_owned());
-                let project = memory.scope.as_ref().map_or("", |scope| &scope.project);
+                let project = self.shown(memory.scope.as_ref().map_or("", |scope| &scope.project));
                 let arguments = serde_json::json!({"by": writer, "since": time(since), "project": project});
                 text += &format!(". To list them: {arguments}");
             }
@@ -127,7 +131,7 @@ impl Lines<'_> {
         let mut marks = self.origin(&hit.origin_site, &hit.origin_site, &Wording::of_turn(hit));
         marks.extend(self.scope_marks(hit.scope.as_ref(), false));
         if let Some(scope) = hit.scope.as_ref().filter(|_| hit.names_group) {
-            marks.push(format!("{IN_FOLDER}{}", as_folder_mark(&scope.session_id)));
+            marks.push(format!("{IN_FOLDER}{}", as_group_mark(&scope.session_id)));
         }
         let flags = [
             (!by_user, role(hit.role)),
@@ -178,6 +182,12 @@ impl Lines<'_> {
             .filter(|author| self.names.other(author).is_some())
     }
 
+    /// A project's present name.
+    fn shown<'n>(&'n self, project: &'n str) -> &'n str {
+        let sharing = self.names.sharing.as_ref();
+        sharing.map_or(project, |sharing| sharing.projects.shown(project))
+    }
+
     /// Where a line is from, as far as its reader does not know that.
     fn scope_marks(&self, scope: Option<&wire::Scope>, is_for_team: bool) -> Vec<String> {
         let Some(scope) = scope else { return Vec::new() };
@@ -196,12 +206,7 @@ impl Lines<'_> {
             &scope.project
         };
         if !is_personal && !project.is_empty() && project != THIS_SITE && name_key(project) != call.project_key() {
-            let shown = self
-                .names
-                .sharing
-                .as_ref()
-                .map_or(project, |sharing| sharing.projects.shown(project));
-            marks.push(format!("project {}", as_mark(shown)));
+            marks.push(format!("project {}", as_mark(self.shown(project))));
         }
         // Hooks give the name of a coding client, which tells apart no work unless the caller is an agent with a name.
         let is_client = call.agent_id.is_empty() && CODING_CLIENTS.contains(&scope.agent_id.as_str());
@@ -291,6 +296,15 @@ fn as_folder_mark(folder: &str) -> String {
     folder.replace(',', "|").replace(is_separator, "?") + end
 }
 
+/// A meeting's name keeps its spaces, so that `in` takes it as it stands.
+fn as_group_mark(name: &str) -> String {
+    name.replace(',', " ")
+        .replace('[', "(")
+        .replace(']', ")")
+        .trim()
+        .to_owned()
+}
+
 fn is_about_the_user(memory: &wire::Memory) -> bool {
     !memory.speaker.is_empty() && memory.content.to_lowercase().contains("the user")
 }
@@ -359,6 +373,7 @@ mod tests {
         let line = line(&[0; 16], 0, &marks, "Moor");
         let dated = line.split_once(' ').unwrap().1;
         assert_eq!(marks_and_text(dated), ("[in app/[slug]/, in a]?b|?pinned] ", "Moor"));
+        assert_eq!(as_group_mark("Weekly sync] x, pinned"), "Weekly sync) x  pinned");
     }
 
     #[test]

@@ -301,6 +301,11 @@ async fn lines(cx: &Context<'_>, mut found: wire::ReplayReply, threads: Vec<wire
         origin_site: entry.origin_site,
         pasted: entry.pasted,
         superseded: entry.superseded,
+        // The project decides whether the line is marked as personal or for members only.
+        scope: entry.scope.map(|scope| wire::Scope {
+            project: scope.project,
+            ..Default::default()
+        }),
         ..Default::default()
     };
     let own = found.entries.iter().filter(|entry| !entry.neighbour).count();

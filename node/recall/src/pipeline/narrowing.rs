@@ -3,9 +3,11 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
+use unicode_normalization::UnicodeNormalization as _;
 use waggle_domain::base::id::{Item, Principal};
 use waggle_domain::base::scope::name_key;
 use waggle_domain::federation::RecordKey;
+use waggle_domain::graph::change::ChangeKind;
 
 use super::Source;
 use super::empty::Empty;
@@ -14,6 +16,8 @@ use crate::index::{Filter, Items, Origin, StateFilter};
 
 /// The index does not know who stored a turn, so this many of the latest are read.
 const TURNS_READ_MAX: usize = 10_000;
+/// Nor who edited a note, so this many of the latest changes are read.
+const CHANGES_READ_MAX: u64 = 10_000;
 /// The names that a reply offers.
 const NAMES_MAX: usize = 30;
 const NAME_CHARS_MAX: usize = 80;
@@ -81,6 +85,7 @@ impl Narrowing {
                 .flat_map(|writer| &writer.authors)
                 .map(|author| author.0.as_str()),
         );
+        let edited = edited_by(&cx, &authors);
         let mut speakers = HashMap::new();
         let mut turns = Vec::new();
         source
@@ -98,10 +103,9 @@ impl Narrowing {
                 }
                 let is_named =
                     (!name.is_empty() && origin.agent_key == name) || speakers.get(origin.speaker) == Some(&true);
+                let is_theirs = authors.contains(origin.author) || edited.contains(&origin.item);
                 match origin.item {
-                    _ if writer.is_none() || is_named || authors.contains(origin.author) => {
-                        _ = narrowing.items.insert(origin.item)
-                    }
+                    _ if writer.is_none() || is_named || is_theirs => _ = narrowing.items.insert(origin.item),
                     Item::Turn(id) if !authors.is_empty() => {
                         turns.push((Reverse(origin.at), id, !origin.speaker.is_empty()));
                     }
@@ -134,13 +138,32 @@ impl Narrowing {
 
     /// Why the search has found nothing, if that is because of its limits.
     pub(super) fn explain(&self) -> Option<Empty> {
-        let hint = "nothing that you can read here is by that writer; give a name as the lines show it, or me";
+        let hint = "nothing that you can read here is by that writer; give a name as the lines show it, or me. For \
+                    somebody whom a document only quotes, put the name into the query";
         let no_writer = self.items.is_empty().then(|| Empty {
             reason: "scope_unknown",
             hint: hint.to_owned(),
         });
         self.unknown_place.clone().or(no_writer)
     }
+}
+
+/// The index knows only a note's first writer, but its line names whoever reworded it last.
+fn edited_by(cx: &Context<'_>, authors: &HashSet<&str>) -> HashSet<Item> {
+    let mut edited = HashSet::new();
+    if authors.is_empty() {
+        return edited;
+    }
+    for (_, change) in cx.rows.latest_changes(CHANGES_READ_MAX) {
+        if change.kind == ChangeKind::Updated
+            && authors.contains(change.author.0.as_str())
+            && let Some(memory) = cx.memory(change.memory)
+            && cx.rows.editor_of(&memory).as_ref() == Some(&change.author)
+        {
+            edited.insert(Item::Memory(change.memory));
+        }
+    }
+    edited
 }
 
 fn place_of<'a>(origin: &Origin<'a>) -> &'a str {
@@ -151,8 +174,10 @@ fn place_of<'a>(origin: &Origin<'a>) -> &'a str {
     }
 }
 
+/// Without accents, as people's names are looked up.
 fn words(name: &str) -> BTreeSet<String> {
-    let pieces = name.split(|c: char| !c.is_alphanumeric());
+    let plain = String::from_iter(name.nfd().filter(|one| !('\u{300}'..='\u{36f}').contains(one)).nfc());
+    let pieces = plain.split(|c: char| !c.is_alphanumeric());
     pieces.filter(|word| !word.is_empty()).map(str::to_lowercase).collect()
 }
 
@@ -192,10 +217,10 @@ impl Places {
 
     /// Those with exactly this name, or inside a folder of it. Otherwise those whose name has all of its words.
     fn matching(&self, given: &str) -> HashSet<String> {
-        let given = given.trim().trim_start_matches('#').to_lowercase();
+        let given = name_key(given.trim().trim_start_matches('#'));
         let is_folder = given.ends_with('/');
         let is_exact = |name: &&String| {
-            let name = name.to_lowercase();
+            let name = name_key(name);
             name == given || (is_folder && name.starts_with(&given))
         };
         let exact = HashSet::from_iter(self.0.keys().filter(is_exact).cloned());

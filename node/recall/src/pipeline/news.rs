@@ -193,8 +193,8 @@ impl List<'_, '_> {
         match change.kind {
             // A pin or a tag says nothing new. Its creation may still follow.
             ChangeKind::Updated if is_older && !is_section => _ = self.seen.remove(&memory.id),
-            // Its successor shows it, and its conversation shows what was extracted from that.
-            _ if memory.superseded_by.is_some() => {}
+            // Its successor shows it, unless another writer has made that. Its conversation shows what was extracted from that.
+            _ if memory.superseded_by.is_some() && self.is_successor_listed(&memory, change) => {}
             _ if is_extracted(&memory) && memory.text_version == 1 && self.replaced_by(&memory).is_empty() => {}
             _ => {
                 self.count(group.clone(), memory.id);
@@ -209,6 +209,13 @@ impl List<'_, '_> {
         let is_own = || change.kind == ChangeKind::Created && self.cx.request.covers(Item::Memory(change.memory));
         self.writer
             .is_none_or(|writer| writer.authors.contains(&change.author) || is_own())
+    }
+
+    /// A list of one writer's changes lacks a colleague's correction of their note.
+    fn is_successor_listed(&self, replaced: &Memory, change: &Change) -> bool {
+        let successor = replaced.superseded_by.and_then(|id| self.cx.memory(id));
+        let is_theirs = |writer: &Writer| successor.is_some_and(|new| writer.authors.contains(&new.author));
+        change.kind != ChangeKind::Created || self.writer.is_none_or(is_theirs)
     }
 
     fn count(&mut self, group: Group, id: MemoryId) {

@@ -1,4 +1,4 @@
-//! Whether even the best hits are probably unrelated. The thresholds are measured for the built-in model only.
+//! Whether even the best hits are probably unrelated. The thresholds are measured for the built-in and the multilingual model only.
 
 use waggle_domain::base::id::Item;
 use waggle_domain::graph::memory::Vector;
@@ -8,32 +8,50 @@ use super::request::Context;
 use crate::index::IndexAnswer;
 use crate::rank::durability::MODEL;
 
-/// The best sections that are judged.
-const SECTIONS_JUDGED: usize = 5;
+/// The best hits that are judged.
+const JUDGED: usize = 5;
 /// Of the share of the query's weight that a section has, beside its cosine.
 const WORDS_WEIGHT: f32 = 0.75;
 /// The highest that marked no right result of the development questions on organisations' documents.
 const STRONG: f32 = 0.45;
+/// The same for the model that the manual recommends for other languages, chosen on XQuAD (docs/reference/benchmarks.md).
+const MULTILINGUAL: &str = "paraphrase-multilingual-minilm-l12-v2/";
+const MULTILINGUAL_WORDS_WEIGHT: f32 = 0.5;
+const MULTILINGUAL_STRONG: f32 = 0.4;
 
-/// The index has judged the other hits. Among many sections, some sentence resembles any question, so each counts as a whole.
 pub(super) fn is_weak(cx: &Context<'_>, answer: &IndexAnswer) -> bool {
-    let measured = cx
-        .request
-        .vector
-        .as_ref()
-        .filter(|vector| vector.model.starts_with(MODEL));
-    let Some(query) = measured.filter(|_| answer.weak) else {
+    let Some(query) = cx.request.vector.as_ref().filter(|_| answer.weak) else {
         return false;
     };
     let items = answer.hits.iter().map(|hit| hit.item);
+    if query.model.starts_with(MULTILINGUAL) {
+        // The index's thresholds are too high for this model, above all between two languages. So each hit gets a second chance.
+        let score = |item| {
+            let words = shared_words(cx, item);
+            let best = cosines(cx, query, item).into_iter().reduce(f32::max);
+            best.unwrap_or(words) + MULTILINGUAL_WORDS_WEIGHT * words
+        };
+        return items.take(JUDGED).all(|item| score(item) < MULTILINGUAL_STRONG);
+    }
+    // The index has judged the other hits. Among many sections, some sentence resembles any question, so each counts as a whole.
+    let score = |item| {
+        let words = shared_words(cx, item);
+        // Until it has its vector, its words stand in for that.
+        cosines(cx, query, item).first().unwrap_or(&words) + WORDS_WEIGHT * words
+    };
     let sections = items.filter(|item| cx.source.index.read().is_section(*item));
-    !sections.take(SECTIONS_JUDGED).any(|item| is_strong(cx, query, item))
+    query.model.starts_with(MODEL) && sections.take(JUDGED).all(|item| score(item) < STRONG)
 }
 
-fn is_strong(cx: &Context<'_>, query: &Vector, item: Item) -> bool {
-    let Item::Memory(id) = item else { return false };
-    let Some(section) = cx.memory(id) else { return false };
-    let own = word_terms(&format!("{} {}", section.content, section.tags.join(" ")));
+/// The share of the query's weight that a hit has.
+fn shared_words(cx: &Context<'_>, item: Item) -> f32 {
+    let text = match item {
+        Item::Memory(id) => cx
+            .memory(id)
+            .map(|memory| format!("{} {}", memory.content, memory.tags.join(" "))),
+        Item::Turn(id) => cx.turn(id).map(|turn| turn.text),
+    };
+    let own = word_terms(&text.unwrap_or_default());
     let mut shared = 0.0;
     let mut total = f32::EPSILON;
     for term in &cx.terms {
@@ -43,14 +61,16 @@ fn is_strong(cx: &Context<'_>, query: &Vector, item: Item) -> bool {
             shared += weight;
         }
     }
-    let words = shared / total;
-    let stored = cx.rows.vector(item).filter(|stored| stored.model == query.model);
-    let cosine = stored.and_then(|stored| {
-        let scale = f32::from_bits(stored.scale_bits) * f32::from_bits(query.scale_bits);
-        Some(stored.dots(&query.components).next()? as f32 * scale)
-    });
-    // Until it has its vector, its words stand in for that.
-    cosine.unwrap_or(words) + WORDS_WEIGHT * words >= STRONG
+    shared / total
+}
+
+/// With a hit's whole text, and then with each of its passages.
+fn cosines(cx: &Context<'_>, query: &Vector, item: Item) -> Vec<f32> {
+    let Some(stored) = cx.rows.vector(item).filter(|stored| stored.model == query.model) else {
+        return Vec::new();
+    };
+    let scale = f32::from_bits(stored.scale_bits) * f32::from_bits(query.scale_bits);
+    stored.dots(&query.components).map(|dot| dot as f32 * scale).collect()
 }
 
 /// Whether the built-in model has no words in most of a query's script. Its vector would then rank texts by chance.

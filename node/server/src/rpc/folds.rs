@@ -28,8 +28,14 @@ impl Folds {
         self.folded.contains(&number)
     }
 
-    /// If this is the latest of many changes: the number of their notes, and the time of the first.
-    pub(super) fn starting_at(&mut self, rows: TenantRows<'_>, number: u64, latest: &Change) -> Option<(u32, Millis)> {
+    /// If this is the latest of many changes: the number of their notes, and the time of the first. None is before `earliest`.
+    pub(super) fn starting_at(
+        &mut self,
+        rows: TenantRows<'_>,
+        number: u64,
+        latest: &Change,
+        earliest: Millis,
+    ) -> Option<(u32, Millis)> {
         if self.single.contains(&number) {
             return None;
         }
@@ -38,7 +44,7 @@ impl Folds {
         let mut since = latest.at;
         for (number, change) in feed::changes_back(rows, number).take(STEPS_MAX.saturating_sub(self.steps)) {
             self.steps += 1;
-            if change.at < latest.at.plus(-Millis::DAY) {
+            if change.at < latest.at.plus(-Millis::DAY).max(earliest) {
                 break;
             }
             let is_shown = matches!(

@@ -97,7 +97,9 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
         let (recall, threads) = pipeline::recall_with_threads(source, &request);
         if lists_news && let Some(news) = pipeline::news::instead_of(source, &request, &recall) {
             let warnings = fetched.warnings(&request, &news.recall, &index);
-            return hits::of_news(engine, fetched.shard, rows, &request, news, warnings);
+            let mut listed = hits::of_news(engine, fetched.shard, rows, &request, news, warnings)?;
+            name_groups(&index.read(), &mut listed);
+            return Ok(listed);
         }
         let mut warnings = fetched.warnings(&request, &recall, &index);
         let was_skipped = reranker.is_some() && slot.is_none() && recall.entries.len() > 1;

@@ -204,7 +204,9 @@ impl Asked {
             }
             let successor = memory.as_ref().and_then(|memory| rows.resolved(memory.superseded_by?));
             let may_fold = as_activity && request.folds && request.author.is_empty() && !is_in_run;
-            let fold = may_fold.then(|| folds.starting_at(rows, number, &change)).flatten();
+            let fold = may_fold
+                .then(|| folds.starting_at(rows, number, &change, self.since))
+                .flatten();
             items.push(TimelineItem {
                 count: fold.map_or(u32::from(is_in_run), |(count, _)| count),
                 folded_since: fold.map(|(_, since)| since.0),
