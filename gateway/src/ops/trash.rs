@@ -55,6 +55,8 @@ output! {
         /// The beginning of its text.
         preview: String,
         texts?: Vec<String>,
+        /// It is a section of a document.
+        is_section?: bool,
         batch: u64,
         /// deleted, cleared or rolled_back.
         cause: String,
@@ -143,6 +145,7 @@ impl Operation for ListTrash {
             project: item.project,
             preview: item.preview,
             texts: item.texts,
+            is_section: item.is_section,
             batch: item.batch,
             cause: item.cause,
             deleted_by: item.deleted_by,

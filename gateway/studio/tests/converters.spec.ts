@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "@playwright/test";
 import { captionsAsMarkdown } from "../src/documents/captions.ts";
 import { layOut } from "../src/documents/layout.ts";
+import { table as tableOf } from "../src/documents/markdown.ts";
 import { valuesAsMarkdown } from "../src/documents/values.ts";
 import { readWord } from "../src/documents/word/read.ts";
 
@@ -41,5 +42,29 @@ test("a PDF's page keeps its empty cells, its columns of prose and its direction
         [0, 1, 2].map((line) => at(x, 12 * line, `the ${side} column has line ${line}`));
     const prose = layOut([...column(0, "left"), ...column(300, "right")]);
     expect(prose.isProse && prose.text).toContain("left column has line 2\nthe right column has line 0");
+    const phrases = [0, 12, 24].flatMap((y) => [at(0, y, "a narrow column"), at(300, y, "beside another one")]);
+    expect([layOut(phrases).isDoubtful, table.isDoubtful]).toEqual([true, false]);
     expect(layOut([at(0, 0, "ימים"), at(25, 0, "28"), at(40, 0, "חופשה")]).text).toBe("חופשה 28 ימים");
+});
+
+test("a repeated header starts a table, and a tall one is joined", () => {
+    const cells = (...texts: string[]) => texts.map((text) => ({ text }));
+    const form = [
+        cells("**A**", "**Answer**"),
+        cells("One?", "Yes"),
+        cells("**B**", "**Answer**"),
+        cells("Two?", "No"),
+    ];
+    expect(tableOf(form)).toBe(
+        "| **A** | **Answer** |\n|---|---|\n| One? | Yes |\n\n| **B** | **Answer** |\n|---|---|\n| Two? | No |",
+    );
+    const name = { text: "Test" };
+    const tool = { text: "Tool" };
+    const tall = [
+        [name, tool, tool],
+        [name, tool, tool],
+        [name, ...cells("Yes-1", "Manual-0")],
+        cells("Scan", "1", "0"),
+    ];
+    expect(tableOf(tall)).toBe("| Test | Tool: Yes-1 | Tool: Manual-0 |\n|---|---|---|\n| Scan | 1 | 0 |");
 });

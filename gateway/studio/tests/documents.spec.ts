@@ -1,7 +1,7 @@
 import type { Page } from "@playwright/test";
 import { createKey, type Api } from "./dev-server.ts";
 import { file, pdfFile, wordFile } from "./files.ts";
-import { button, choose, expect, expectAccessible, signIn, test } from "./fixtures.ts";
+import { button, choose, expect, expectAccessible, openPage, signIn, test } from "./fixtures.ts";
 
 const project = "handbook";
 const list = (page: Page, name: string) => page.getByRole("list", { name, exact: true });
@@ -58,6 +58,10 @@ test("after a Word file is replaced, agents get only the new text", async ({ pag
     await button(page, "Delete it").click();
     await expect(list(page, "Documents")).toBeHidden();
     expect(await ask(api, "hotel cost")).not.toContain("euros");
+    await openPage(page, "Trash");
+    await button(page.getByRole("row").filter({ hasText: "2 sections" }), "Restore").click();
+    await expect(page.getByText("Restored 2 memories.")).toBeVisible();
+    expect(await ask(api, "hotel cost and meals")).toMatch(/(?=.*175 euros)(?=.*28 euros)/s);
 });
 
 test("every page of a PDF is read, and a scan without text is refused", async ({ page, api }) => {
@@ -97,6 +101,9 @@ test("a member drops a file, and a reader learns where another is maintained", a
     });
     await page.getByRole("heading", { level: 1 }).dispatchEvent("drop", { dataTransfer });
     await expect(outcomes(page)).toHaveText(["parking.txt: Added."]);
+    await upload(page, "Add documents", file("leave.md", "Tell nobody."));
+    await expect(page.getByRole("dialog")).toContainText("leave.md from “wiki”");
+    await button(page, "Cancel").click();
     await button(page, "Sign out").click();
 
     await signIn(page, api, "#page=search&q=sick+leave");

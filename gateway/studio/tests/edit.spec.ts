@@ -76,6 +76,20 @@ test("a memory is closed at a local time", async ({ page, api }) => {
     expect(await api.memory(id)).toMatchObject({ valid_to: "2024-07-01T10:00:00.000Z" });
 });
 
+test("an edit is undone at once, or later from the versions", async ({ page, api }) => {
+    const id = await api.store("My territory is Bavaria");
+    await signIn(page, api, `#memory=${id}`);
+    for (const way of ["Undo", "Restore this version"]) {
+        await button(page, "Edit").click();
+        await page.getByLabel("Content").fill(`My territory is Saxony, before ${way}`);
+        await button(page, "Save").click();
+        await expect(inspector(page).getByRole("heading", { name: `before ${way}` })).toBeVisible();
+        await button(page, way).last().click();
+        await expect(inspector(page).getByRole("heading", { name: "My territory is Bavaria" })).toBeVisible();
+    }
+    expect(await api.memory(id)).toMatchObject({ content: "My territory is Bavaria", version: 5 });
+});
+
 test("editing a long memory keeps all of its text", async ({ page, api }) => {
     const content = "The runbook has many steps. ".repeat(2300).trim();
     const id = await api.store(content, { label: "Runbook" });

@@ -36,14 +36,14 @@
 // fd874897548aa35e list_keys
 // 02dd7aa1396b5752 list_names
 // 12bde311c6283b01 list_own_projects
-// d2d5ad253cf3c3ce list_pages
+// c5802aceb512aa9f list_pages
 // c0d66f2059a5026e list_people
 // 358860718f316a97 list_projects
 // daac8d8de6a5d43d list_sections
 // 35a6abe5bb97c166 list_sites
 // 1c9982cea90e5fbd list_sources
 // d3a89892610b75e4 list_tenants
-// bc264428691015da list_trash
+// 49c0c4115d4724c4 list_trash
 // b928ef2c746dae98 list_turns
 // ea57bc28d5ba0c16 memory_capabilities
 // b22f89641f865f7f memory_replay
@@ -52,6 +52,7 @@
 // b4a0e7c4fd323cbf query_graph
 // cbf27528e262029a read_audit_chain
 // 4abe36366adecbab recall_for_prompt
+// dc4fd60ae64e7590 remove_pages
 // c1dd722a900dbf5b remove_person
 // c6074cd3c10767fd resolve_conflict
 // 6df75b80bbb1370b restore_trash
@@ -648,6 +649,22 @@ export interface paths {
         get: operations["list_pages"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/sources/remove": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post: operations["remove_pages"];
         delete?: never;
         options?: never;
         head?: never;
@@ -1884,6 +1901,10 @@ export interface components {
             holds_text?: boolean;
             pages: components["schemas"]["PageImported"][];
         };
+        PagesRemoved: {
+            batch?: number | null;
+            sections: number;
+        };
         Peer: {
             addresses: string[];
             error: string | null;
@@ -2394,6 +2415,7 @@ export interface components {
             deleted_by: string;
             expires_at: string;
             id: string;
+            is_section?: boolean;
             kind: string;
             preview: string;
             project: string;
@@ -3866,7 +3888,9 @@ export interface operations {
         parameters: {
             query: {
                 folder?: string;
+                path?: string | null;
                 project: string;
+                sample?: boolean;
                 source?: string;
             };
             header?: never;
@@ -3881,6 +3905,43 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Pages"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    remove_pages: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    batch?: number | null;
+                    folder?: string;
+                    pages: string[];
+                    project: string;
+                    source?: string;
+                };
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PagesRemoved"];
                 };
             };
             default: {

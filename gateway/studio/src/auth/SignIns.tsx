@@ -54,7 +54,7 @@ export function SignIns({ signOut }: { signOut: () => void }) {
         else changed("Ended the sign-in.");
     };
     return (
-        <main class="page wide dense listing">
+        <main class="page wide dense listing sign-ins">
             <div class="row between">
                 <div>
                     <h1>Sign-ins</h1>
@@ -100,8 +100,8 @@ export function SignIns({ signOut }: { signOut: () => void }) {
                     {ending.current && <p>This tab uses it, so you will be signed out.</p>}
                     {!ending.client_id && (
                         <p>
-                            That browser then needs another device’s approval or a new invitation to sign in. Apps that
-                            it has allowed stay in this list until you end them.
+                            That browser then needs another device’s approval or a new invitation to sign in. Other apps
+                            that it has allowed stay in this list until you end them.
                         </p>
                     )}
                 </FormDialog>
@@ -133,9 +133,15 @@ function GrantRow({ grant, onEnd }: { grant: Grant; onEnd: () => void }) {
                     {grant.resource.startsWith("/mcp/") && <small>only on {grant.resource}</small>}
                 </span>
             </td>
-            <td class="muted">{formatDate(grant.created_at)}</td>
-            <td class="muted">{formatTime(grant.renewed_at)}</td>
-            <td class="muted">{formatDate(grant.expires_at)}</td>
+            <td class="muted" data-column="Allowed">
+                {formatDate(grant.created_at)}
+            </td>
+            <td class="muted" data-column="Last renewed">
+                {formatTime(grant.renewed_at)}
+            </td>
+            <td class="muted" data-column="Expires">
+                {formatDate(grant.expires_at)}
+            </td>
             <td>
                 <button type="button" class="danger" aria-label={`End ${grant.client_name}`} onClick={onEnd}>
                     End

@@ -79,7 +79,7 @@ export function Notes({ opened, preview }: { opened?: string; preview?: Preview 
 }
 
 function NoNotes() {
-    return <p class="muted">There are no notes yet. Ask your assistant to remember something, or add one here.</p>;
+    return <p class="muted">There are no notes yet. They are what people and their assistants want remembered.</p>;
 }
 
 function Newest({ opened, preview }: { opened?: string; preview: Preview }) {

@@ -8,7 +8,7 @@ import { partsOf, useMayWrite } from "../project/names.ts";
 import { Age } from "../ui/Age.tsx";
 import { useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
-import { count, shorten } from "../ui/format.ts";
+import { count, formatNumber, shorten } from "../ui/format.ts";
 import { WithCode } from "../ui/highlight.tsx";
 import { href, toPage } from "../ui/route.ts";
 import { Await, ErrorNotice } from "../ui/states.tsx";
@@ -134,7 +134,8 @@ function Fold({
                 </span>
                 <details onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
                     <summary>
-                        {shorten(line?.content ?? "", 100)} and {length - 1} more
+                        {shorten(line?.content ?? "", 100)}{" "}
+                        <span class="muted">(and {formatNumber(length - 1)} more)</span>
                     </summary>
                     {isOpen && (
                         <Changes

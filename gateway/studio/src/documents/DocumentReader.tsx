@@ -17,7 +17,10 @@ import { useUploads } from "./Upload.tsx";
 type Section = Schemas["PageSection"];
 
 async function load(project: string, source: string, label: string) {
-    const fitting = (await pagesOf(project, source)).filter(({ path }) => `${label} `.startsWith(`${path} `));
+    const fits = ({ path }: Page) => `${label} `.startsWith(`${path} `);
+    // A label nearly always has the path before its headings, which saves listing the source.
+    let fitting = source ? (await pagesOf(project, source, label.split(" › ")[0])).filter(fits) : [];
+    if (!fitting.length) fitting = (await pagesOf(project, source)).filter(fits);
     const [page] = fitting.toSorted((a, b) => b.path.length - a.path.length);
     return page ? { page, sections: await loadSections(page) } : null;
 }
@@ -79,7 +82,7 @@ export function DocumentReader({ source, label, back }: { source: string; label:
                 <a class="back" href={href(back)} aria-label="All documents">
                     ←
                 </a>
-                <h2>{page?.path ?? label}</h2>
+                <h2>{page?.title ?? page?.path ?? label}</h2>
                 {page && mayReplace && (
                     <button type="button" onClick={() => uploads.choose(page)}>
                         Replace
@@ -96,7 +99,7 @@ export function DocumentReader({ source, label, back }: { source: string; label:
                 {(found) =>
                     found ? (
                         <>
-                            <PageFacts page={found.page} />
+                            <PageFacts page={found.page} withPath={!!found.page.title} />
                             {source !== UPLOADS && (
                                 <p class="notice">
                                     This page is maintained in{" "}

@@ -1,6 +1,7 @@
 import { useCallback, useState } from "preact/hooks";
 import { Part, ShowAll, type Preview } from "../browse/Part.tsx";
 import { partsOf, useMayAdd, useMayWrite } from "../project/names.ts";
+import { restoreBatch } from "../trash/load.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
 import { useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
@@ -111,7 +112,7 @@ export function PageFacts({ page, withPath, withProject }: { page: Page; withPat
     return (
         <span class="badges">
             {withPath && <span>{page.path}</span>}
-            <span>
+            <span class={withPath ? "project" : undefined}>
                 {page.source === UPLOADS ? "Uploaded" : `From ${page.source || "an imported folder"}, imported`}
                 {page.author && (
                     <>
@@ -146,10 +147,10 @@ function PageMenu({
 export function DeletePage({ page, onClose, onDeleted }: { page: Page; onClose: () => void; onDeleted?: () => void }) {
     const { changed } = useWorkspace();
     const remove = async () => {
-        await removePage(page);
+        const { batch } = await removePage(page);
         onClose();
         onDeleted?.();
-        changed(`Deleted ${page.path}.`);
+        changed(`Deleted ${page.path}.`, batch ? () => restoreBatch(batch) : undefined);
     };
     return (
         <FormDialog title="Delete this document?" submit="Delete it" danger onSubmit={remove} onClose={onClose}>

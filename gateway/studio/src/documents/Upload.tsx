@@ -5,7 +5,7 @@ import { FormDialog } from "../ui/Dialog.tsx";
 import { capitalize, count } from "../ui/format.ts";
 import { Spinner } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
-import { pagesOf, upload, UPLOADS, type Held, type Page } from "./api.ts";
+import { importedNamesakes, namesakeOf, upload, type Held, type Page } from "./api.ts";
 import { ReleaseHeld } from "./ReleaseHeld.tsx";
 import { ACCEPTED } from "./read.ts";
 
@@ -23,6 +23,12 @@ interface Outcome {
     text: string;
     hasFailed?: boolean;
     waiting?: Waiting;
+}
+
+interface Question {
+    title: string;
+    submit: string;
+    text: string;
 }
 
 export interface Uploads {
@@ -49,7 +55,7 @@ export function useUploads(onReplaced?: (path: string) => void): Uploads {
     const queue = useRef(Promise.resolve());
     const [outcomes, setOutcomes] = useState<Outcome[]>([]);
     const [progress, setProgress] = useState("");
-    const [question, setQuestion] = useState<{ names: string[]; answer: (replaces: boolean) => void }>();
+    const [question, setQuestion] = useState<Question & { answer: (agrees: boolean) => void }>();
     const [reviewed, setReviewed] = useState<Waiting>();
     const release = async (waiting: Waiting) => {
         const { file, replaced, held } = waiting;
@@ -83,16 +89,36 @@ export function useUploads(onReplaced?: (path: string) => void): Uploads {
         const stored = done.filter(({ hasFailed, waiting }) => !hasFailed && !waiting?.held.keeps_page).length;
         if (stored) changed(`Stored ${count(stored, "document")}.`);
     };
+    const ask = async (asked: Question) => {
+        const agrees = await new Promise<boolean>((answer) => setQuestion({ ...asked, answer }));
+        setQuestion(undefined);
+        return agrees;
+    };
     /** Resolves to the files that may be stored. A file must not take another's place only because both are called "invoice". */
     const confirmed = async (files: File[]) => {
-        const stored = new Set((await pagesOf(project, UPLOADS)).map(({ path }) => path.normalize("NFC")));
-        const namesakes = files.filter(({ name }) => stored.has(name.normalize("NFC")));
-        if (!namesakes.length) return files;
-        const replaces = await new Promise<boolean>((answer) =>
-            setQuestion({ names: namesakes.map(({ name }) => name), answer }),
-        );
-        setQuestion(undefined);
-        return replaces ? files : files.filter((file) => !namesakes.includes(file));
+        const namesakes: File[] = [];
+        for (const file of files.slice(0, FILES_MAX)) {
+            if (await namesakeOf(project, file.name)) namesakes.push(file);
+        }
+        const replaces =
+            !namesakes.length ||
+            (await ask({
+                title: `Replace ${count(namesakes.length, "document")} of the same name?`,
+                submit: "Replace",
+                text: `Agents would get only the new text of ${namesakes.map(({ name }) => name).join(", ")}. To keep both, cancel and rename the file.`,
+            }));
+        const newNames = files.filter((file) => !namesakes.includes(file)).map(({ name }) => name.normalize("NFC"));
+        const imported = await importedNamesakes(project, newNames);
+        const addsCopies =
+            !imported.length ||
+            (await ask({
+                title: "Add a second document of the same name?",
+                submit: "Add it",
+                text: `The project gets ${imported.map(({ path, source }) => `${path} from “${source}”`).join(", ")}. An upload does not replace that, so agents would get both. To update it, change its file there.`,
+            }));
+        const isCopy = (file: File) =>
+            imported.some(({ path }) => path.normalize("NFC").split("/").at(-1) === file.name.normalize("NFC"));
+        return files.filter((file) => (namesakes.includes(file) ? replaces : addsCopies || !isCopy(file)));
     };
     const send = (files: File[], replaced?: Page) => {
         const store = async () => {
@@ -144,18 +170,15 @@ export function useUploads(onReplaced?: (path: string) => void): Uploads {
             )}
             {question && (
                 <FormDialog
-                    title={`Replace ${count(question.names.length, "document")} of the same name?`}
-                    submit="Replace"
+                    title={question.title}
+                    submit={question.submit}
                     onSubmit={() => {
                         question.answer(true);
                         return Promise.resolve();
                     }}
                     onClose={() => question.answer(false)}
                 >
-                    <p>
-                        Agents would get only the new text of {question.names.join(", ")}. To keep both, cancel and
-                        rename the file.
-                    </p>
+                    <p>{question.text}</p>
                 </FormDialog>
             )}
             {reviewed && (

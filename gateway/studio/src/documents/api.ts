@@ -11,9 +11,35 @@ const SOURCES_MAX = 50;
 
 export type Page = Schemas["StoredPage"] & { project: string; source: string };
 
-export async function pagesOf(project: string, source: string): Promise<Page[]> {
-    const { pages } = await request<Schemas["Pages"]>("GET", "api/sources/pages", { query: { project, source } });
+export async function pagesOf(project: string, source: string, path?: string): Promise<Page[]> {
+    const query = { project, source, path };
+    const { pages } = await request<Schemas["Pages"]>("GET", "api/sources/pages", { query });
     return pages.map((page) => ({ ...page, project, source }));
+}
+
+/** The uploaded page of this name, however its accents are encoded. */
+export async function namesakeOf(project: string, name: string): Promise<Page | undefined> {
+    for (const path of new Set([name.normalize("NFC"), name.normalize("NFD")])) {
+        const pages = await patiently(() => pagesOf(project, UPLOADS, path));
+        // A node of an earlier release lists all pages.
+        const found = pages.find((page) => page.path.normalize("NFC") === name.normalize("NFC"));
+        if (found) return found;
+    }
+    return undefined;
+}
+
+/** The pages with these names that a project gets from its folders. An upload does not replace those. */
+export async function importedNamesakes(project: string, names: string[]): Promise<Page[]> {
+    if (!names.length) return [];
+    const query = { project: project === EVERYWHERE ? "" : project };
+    const { sources } = await request<Schemas["Sources"]>("GET", "api/sources", { query });
+    const folders = sources.filter((one) => one.source !== UPLOADS && (project !== EVERYWHERE || !one.project));
+    const found = [];
+    for (const { source } of folders.slice(0, SOURCES_MAX)) {
+        const pages = await patiently(() => pagesOf(project, source));
+        found.push(...pages.filter(({ path }) => names.includes(path.normalize("NFC").split("/").at(-1) ?? "")));
+    }
+    return found;
 }
 
 /** Without a project, these are the pages of all sources that have a name. */
@@ -42,7 +68,7 @@ export async function loadSections({ project, source, key }: Page) {
 }
 
 export const removePage = ({ project, source, key }: Page) =>
-    request("POST", "api/sources/remove", { body: { project, source, pages: [key] } });
+    request<Schemas["PagesRemoved"]>("POST", "api/sources/remove", { body: { project, source, pages: [key] } });
 
 export type Held = Schemas["HeldText"];
 
@@ -57,8 +83,7 @@ export interface Uploaded {
 export async function upload(project: string, file: File, replaced?: Page, release?: true): Promise<Uploaded> {
     const path = file.name.normalize("NFC");
     const { text, warnings } = await readFile(file);
-    const stored = await pagesOf(project, UPLOADS);
-    const namesake = stored.find((page) => page.path.normalize("NFC") === path);
+    const namesake = await namesakeOf(project, path);
     if (replaced && namesake && namesake.key !== replaced.key) {
         throw new Error("Another document here has this name. Rename the file, or replace that one.");
     }

@@ -38,8 +38,8 @@ function cuesOf(file: string): Cue[] {
         if (/^NOTE\b/.test(block)) continue;
         for (const payload of block.split(/^.*-->.*$/m).slice(1)) {
             // Teams names a speaker in a tag, as the standard does.
-            for (const voice of payload.split(/(?=<v[ .])/))
-                cues.push({ speaker: plain(/^<v\S* ([^>]*)>/.exec(voice)?.[1] ?? ""), text: plain(voice) });
+            for (const voice of payload.split(/(?=<v[\s.])/))
+                cues.push({ speaker: plain(/^<v[^\s>]*\s([^>]*)>/.exec(voice)?.[1] ?? ""), text: plain(voice) });
         }
     }
     return cues.filter(({ text }) => text);

@@ -13,6 +13,8 @@ const RIGHT_TO_LEFT = /[\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc]/;
 /** A page has columns of prose if this many lines have two runs of this many words. */
 const PROSE_LINES_MIN = 3;
 const PROSE_WORDS_MIN = 5;
+/** With runs of this many, it may be a table of phrases or a narrow column beside a wide one. */
+const DOUBTFUL_WORDS_MIN = 3;
 /** Gaps, in the size of their font, that part two words and two cells. */
 const WORD_GAP = 0.12;
 const CELL_GAP = 1;
@@ -59,10 +61,13 @@ function cellsOf(line: Piece[]): { x: number; text: string }[] {
 }
 
 /** `pieces` are in the order in which they were drawn. */
-export function layOut(pieces: Piece[]): { text: string; isProse: boolean } {
+export function layOut(pieces: Piece[]): { text: string; isProse: boolean; isDoubtful?: boolean } {
     const lines = linesOf(pieces.toSorted((a, b) => a.y - b.y)).map(cellsOf);
-    const runsOfProse = lines.map((cells) => cells.filter(({ text }) => text.split(" ").length >= PROSE_WORDS_MIN));
-    if (runsOfProse.filter((runs) => runs.length > 1).length >= PROSE_LINES_MIN) {
+    const hasColumns = (wordsMin: number) => {
+        const runs = lines.map((cells) => cells.filter(({ text }) => text.split(" ").length >= wordsMin));
+        return runs.filter(({ length }) => length > 1).length >= PROSE_LINES_MIN;
+    };
+    if (hasColumns(PROSE_WORDS_MIN)) {
         const drawn = linesOf(pieces).map((line) =>
             cellsOf(line)
                 .map(({ text }) => text)
@@ -93,5 +98,5 @@ export function layOut(pieces: Piece[]): { text: string; isProse: boolean } {
             written[at] = before.padEnd(Math.min(Math.round(column), COLUMNS_MAX)) + text;
         }
     }
-    return { text: written.join("\n"), isProse: false };
+    return { text: written.join("\n"), isProse: false, isDoubtful: hasColumns(DOUBTFUL_WORDS_MIN) };
 }

@@ -36,7 +36,8 @@ function divides(header: Cell[], next: Cell[]): boolean {
     const isDivided = next.some(
         (cell, at) => at > 0 && header[at] === header[at - 1] && cell !== next[at - 1] && cell.text,
     );
-    const hasCorner = header[0] === next[0] || !header[0]?.text || !next[0]?.text;
+    const reachesDown = header.some((cell, at) => cell === next[at]);
+    const hasCorner = reachesDown || !header[0]?.text || !next[0]?.text;
     return isDivided && (hasCorner || !hasDigits(next));
 }
 
@@ -50,9 +51,27 @@ function line(row: Cell[]): string {
     return written;
 }
 
-/** The rows of one text each at its top become paragraphs, so that the first row below them is the header. */
+const isBold = (row: Cell[] = []) =>
+    filled(row).length > 1 && filled(row).every(({ text }) => /^\*\*.*\*\*$/.test(text));
+
+/** A long form repeats its header with another title, in bold as the first one is. The rows below belong to that one. */
 export function table(grid: Cell[][]): string {
-    let rows = withoutIdleColumns(grid.filter((row) => filled(row).length));
+    const tables: Cell[][][] = [[]];
+    for (const row of grid) {
+        const rows = tables.at(-1) ?? [];
+        // A row that only continues the cells above it says nothing new.
+        if (row.every((cell, at) => !cell.text || cell === rows.at(-1)?.[at])) continue;
+        // A bold row of totals repeats no cell of the header.
+        const repeats = (first: Cell, at: number) => !!first.text && first.text === row[at]?.text && first !== row[at];
+        if (isBold(row) && !isBold(rows.at(-1)) && rows.find(isBold)?.some(repeats)) tables.push([row]);
+        else rows.push(row);
+    }
+    return tables.map(withOneHeader).join("\n\n");
+}
+
+/** The rows of one text each at its top become paragraphs, so that the first row below them is the header. */
+function withOneHeader(grid: Cell[][]): string {
+    let rows = withoutIdleColumns(grid);
     const paragraphs = [];
     while (rows[0] && filled(rows[0]).length === 1) {
         const [corner, ...others] = rows[0];

@@ -71,19 +71,23 @@ async function textOf(data: ArrayBuffer): Promise<Text> {
     let text = "";
     const blank = [];
     const prose = [];
+    const doubtful = [];
     for (let number = 1; number <= file.numPages; number++) {
         const page = await file.getPage(number);
         const laidOut = layOut(await piecesOf(page));
         if (!laidOut.text) blank.push(number);
         if (laidOut.isProse) prose.push(number);
+        if (laidOut.isDoubtful) doubtful.push(number);
         text += `${laidOut.text}\n\f`;
         page.cleanup();
     }
     if (wanted.has("cMapUrl")) throw new Unsupported();
     const warnings = [];
     if (blank.length) warnings.push(`It has no text on ${named(blank)}, which may be scanned or blank.`);
+    if (doubtful.length)
+        warnings.push(`It has text beside text on ${named(doubtful)}, which was kept side by side like a table.`);
     if (prose.length)
-        warnings.push(`It was read as columns of prose on ${named(prose)}, where a table loses its columns.`);
+        warnings.push(`It was read as columns of prose on ${named(prose)}, where a table or a form loses its columns.`);
     return { text, warnings };
 }
 

@@ -37,7 +37,7 @@ export function Home({ approvals, conflicts }: { approvals: number; conflicts: n
                         ))}
                         {keys.map((key) => (
                             <li key={key.key_id}>
-                                <a href={href(toPage("people"))}>
+                                <a href={href({ ...toPage("people"), show: "services" })}>
                                     The key of {key.name} {hasEnded(key) ? "ended" : "ends"} on{" "}
                                     {formatDate(key.expires_at ?? "")}, and needs renewing
                                 </a>

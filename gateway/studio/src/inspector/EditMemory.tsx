@@ -29,6 +29,13 @@ function encode(name: keyof Draft, text: string): string | string[] {
     return text;
 }
 
+/** Gives a memory an earlier wording again, as a new version. */
+export async function revert(memory: FullMemory, { content, label }: { content: string; label?: string }) {
+    const followed = hasOwnLabel(memory) ? undefined : shorten(content.trim(), 80);
+    const body = { content, label: label ?? followed, expected_version: memory.version };
+    await request("PATCH", memoryPath(memory.id), { body });
+}
+
 export function EditMemory({ memory, onClose }: { memory: FullMemory; onClose: () => void }) {
     const { changed } = useWorkspace();
     const [original] = useState(memory);
@@ -62,7 +69,14 @@ export function EditMemory({ memory, onClose }: { memory: FullMemory; onClose: (
             return;
         }
         onClose();
-        changed(changes.length ? "Memory saved." : "Nothing changed.");
+        const isReworded = changes.length > 0 && changes.every(([name]) => name === "content" || name === "label");
+        const undo = async () => {
+            const saved = await request<FullMemory>("GET", memoryPath(base.id));
+            if (saved.content !== draft.content.trim() && saved.content !== draft.content)
+                throw new Error("Somebody has changed it again. Its history has all versions.");
+            await revert(saved, base);
+        };
+        changed(changes.length ? "Memory saved." : "Nothing changed.", isReworded ? undo : undefined);
     };
     const cancel = () => {
         onClose();

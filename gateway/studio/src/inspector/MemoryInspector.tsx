@@ -1,7 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useCallback, useState } from "preact/hooks";
 import { ApiError, memoryPath, PAGE_BUDGET, request, tool } from "../api/client.ts";
-import type { FullMemory, Link, Memory, Version } from "../api/types.ts";
+import type { FullMemory, Link, Memory } from "../api/types.ts";
 import { hasOwnLabel, isOpenConflict, merge, titleOf } from "../graph/model.ts";
 import { useMayWrite } from "../project/names.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
@@ -19,6 +19,7 @@ import { CreateLink } from "./CreateLink.tsx";
 import { EditMemory } from "./EditMemory.tsx";
 import { Evidence } from "./Evidence.tsx";
 import { deleteMemory, SourceChoice } from "./sources.tsx";
+import { Versions } from "./Versions.tsx";
 
 const HISTORY_PAGES_MAX = 5;
 
@@ -94,7 +95,7 @@ export function MemoryInspector({ id, children, ...props }: Props & { children?:
                                 Agent: memory.agent_id,
                                 Session: memory.session_id,
                                 Tags: memory.tags?.join(", "),
-                                "Also worded":
+                                "Also found by":
                                     aliases.length > 0 && aliases.map(({ text }) => <p key={text}>{text}</p>),
                                 Prompt: memory.source_prompt,
                                 Metadata: memory.metadata && <code>{JSON.stringify(memory.metadata)}</code>,
@@ -102,7 +103,7 @@ export function MemoryInspector({ id, children, ...props }: Props & { children?:
                             }}
                         />
                         <h3>Versions</h3>
-                        <Versions versions={versions} />
+                        <Versions memory={memory} versions={versions} />
                         {truncated && <p class="notice">This memory has more links or versions than are shown.</p>}
                     </>
                 )
@@ -201,28 +202,5 @@ function Links({ id, links, related }: { id: string; links: Link[]; related: Mem
                 );
             })}
         </ul>
-    );
-}
-
-function Versions({ versions }: { versions: Version[] }) {
-    return (
-        <ol class="versions" aria-label="Versions">
-            {versions.map((version) => (
-                <li key={version.version}>
-                    <small>
-                        Version {version.version} · {formatTime(version.recorded_at)}
-                        {version.author && (
-                            <>
-                                {" "}
-                                · <Author id={version.author} />
-                            </>
-                        )}
-                    </small>
-                    <p class="text">{version.content}</p>
-                    {!!version.changed?.length && <small>Changed: {version.changed.map(words).join(", ")}</small>}
-                    {version.reason && <small>Reason: {version.reason}</small>}
-                </li>
-            ))}
-        </ol>
     );
 }

@@ -14,7 +14,7 @@ import { ChangeRole, ReadmitPerson, RemovePerson, WithdrawInvitation } from "./a
 import { loadKeys, loadPeople } from "./load.ts";
 import { PeopleTable, type Change } from "./PeopleTable.tsx";
 import { PersonForm } from "./PersonForm.tsx";
-import { Services } from "./Services.tsx";
+import { Services, showServices } from "./Services.tsx";
 
 const searchable = ({ name, id, groups, credentials }: Person) =>
     [name, id, ...groups, ...credentials.map(({ author }) => author)].join(" ").toLowerCase();
@@ -54,6 +54,11 @@ export function People({
             <div class="row between">
                 <h1>People</h1>
                 <div class="row">
+                    {keys.data && (
+                        <button type="button" class="quiet" onClick={showServices}>
+                            Go to services
+                        </button>
+                    )}
                     <input
                         type="search"
                         aria-label="Search people"
@@ -109,6 +114,7 @@ export function People({
             {keys.data && loaded.data && (
                 <Services
                     services={loaded.data.people.filter(isListedApart).filter(matches)}
+                    isFiltered={!!(group || search.trim())}
                     keys={keys.data}
                     managed={managed}
                     onChange={canManage ? setChange : undefined}

@@ -1,5 +1,5 @@
 // The applications and jobs that sign in with keys of their own.
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import type { Key, ManagedProject, Person } from "../api/types.ts";
 import { distinct } from "../project/names.ts";
 import { isMember } from "../team/projects.ts";
@@ -10,7 +10,7 @@ import { count, formatDate, projectName } from "../ui/format.ts";
 import { Menu } from "../ui/Menu.tsx";
 import { usePaged } from "../ui/paged.ts";
 import { Pager } from "../ui/Pager.tsx";
-import { href, toAuthor } from "../ui/route.ts";
+import { href, toAuthor, useRoute } from "../ui/route.ts";
 import { NewKey } from "../ui/Secret.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { CreateApplicationKey, revoke } from "./Keys.tsx";
@@ -36,7 +36,13 @@ interface Asked {
     key: Key;
 }
 
-export function Services({ services, keys, managed, onChange }: Props) {
+export const showServices = () => document.getElementById("services")?.scrollIntoView();
+
+export function Services({ services, keys, managed, isFiltered, onChange }: Props & { isFiltered: boolean }) {
+    const isSought = useRoute().show === "services";
+    useLayoutEffect(() => {
+        if (isSought) showServices();
+    }, [isSought]);
     const { changed } = useWorkspace();
     const [dialog, setDialog] = useState<Asked | "new">();
     const { shown, ...pager } = usePaged(services, PAGE_SIZE);
@@ -47,7 +53,7 @@ export function Services({ services, keys, managed, onChange }: Props) {
         changed(`Revoked ${key.name}.`);
     };
     return (
-        <section class="stack" aria-label="Services">
+        <section id="services" class="stack" aria-label="Services">
             <div class="row between">
                 <h2>Services</h2>
                 <button type="button" onClick={() => setDialog("new")}>
@@ -61,7 +67,11 @@ export function Services({ services, keys, managed, onChange }: Props) {
                     ))}
                 </ul>
             ) : (
-                <p class="muted">An application or a CI job signs in with a key of its own. None has one now.</p>
+                <p class="muted">
+                    {isFiltered
+                        ? "No service matches."
+                        : "An application or a CI job signs in with a key of its own. None has one now."}
+                </p>
             )}
             {services.length > PAGE_SIZE && <Pager {...pager}>{count(services.length, "service")}</Pager>}
             {dialog === "new" && <CreateApplicationKey managed={managed} onClose={close} />}

@@ -32,9 +32,9 @@ export async function loadDueKeys(): Promise<Key[]> {
     return due.filter((key) => services.some(({ id }) => id === key.person?.id));
 }
 
-/** How many days it was made for. 0 means for ever. */
+/** How many days it was made for, but enough that its successor is not due at once. 0 means for ever. */
 export const lifetimeOf = (key: Key) =>
-    key.expires_at ? Math.max(1, Math.round((endOf(key) - Date.parse(key.created_at)) / DAY_MS)) : 0;
+    key.expires_at ? Math.max(2 * NOTICE_DAYS, Math.round((endOf(key) - Date.parse(key.created_at)) / DAY_MS)) : 0;
 
 /** The old key keeps its end, so that nothing stops before the new one is in place. */
 export function renew({ name, scopes, permissions, person }: Key, days: number) {

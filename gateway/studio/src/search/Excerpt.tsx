@@ -1,7 +1,6 @@
 // The part of a message that matches a query, in whole Markdown blocks.
 import type { MarkedToken, Token } from "marked";
 import { useMemo } from "preact/hooks";
-import { WithCode } from "../ui/highlight.tsx";
 import { Blocks, parse } from "../ui/Markdown.tsx";
 
 /** Further blocks are shown while they fit into this. */
@@ -48,11 +47,7 @@ function LongBlock({ block, matcher }: { block: Token; matcher?: RegExp }) {
     const parts = isCode ? text.split(/(?<=\n)/) : [...sentences.segment(text)].map(({ segment }) => segment);
     const shown = parts.slice(...bestRange(parts, matcher)).join("");
     if (isCode) return <Blocks tokens={[{ type: "code", raw: shown, text: shown }]} matcher={matcher} />;
-    return (
-        <p>
-            <WithCode text={shown} matcher={matcher} />
-        </p>
-    );
+    return <Blocks tokens={parse(shown) ?? [{ type: "text", raw: shown, text: shown }]} matcher={matcher} />;
 }
 
 export function Excerpt({ text, matcher }: { text: string; matcher?: RegExp }) {

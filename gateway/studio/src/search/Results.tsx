@@ -44,7 +44,9 @@ export function Results({ found, onErase }: Erasable & { found: Awaited<ReturnTy
                 </select>
                 <span class="muted" role="status">
                     {matches.length < found.matches.length && `${matches.length} of `}
-                    {found.isCut ? `the best ${all}. More words find others.` : all}
+                    {found.isCut
+                        ? `${matches.length < found.matches.length ? "the" : "The"} best ${all}. More words find others.`
+                        : all}
                 </span>
             </div>
             {found.isWeak && <p class="notice">Nothing matches closely. These are the nearest.</p>}

@@ -189,10 +189,16 @@ export function Trash({
 
 function Cells({ row }: { row: Row }) {
     const turns = row.filter(({ kind }) => kind === "turn");
-    const memories = row.filter(({ kind }) => kind === "memory");
+    const sections = row.filter(({ is_section }) => is_section);
+    const memories = row.filter(({ kind, is_section }) => kind === "memory" && !is_section);
     // The list has the last turn first.
-    const item = turns.at(-1) ?? row[0];
-    const contents = `${count(turns.length, "turn")}${memories.length ? `, ${countMemories(memories.length)}` : ""}`;
+    const item = turns.at(-1) ?? sections.at(-1) ?? row[0];
+    const counts = [
+        turns.length && count(turns.length, "turn"),
+        sections.length && count(sections.length, "section"),
+        memories.length && countMemories(memories.length),
+    ];
+    const contents = counts.filter(Boolean).join(", ");
     return (
         <>
             <th scope="row">
@@ -200,7 +206,7 @@ function Cells({ row }: { row: Row }) {
                     <WithCode text={item.preview} />
                 </span>
                 <span class="badges">
-                    <span class="badge">{row.length > 1 ? contents : item.kind}</span>
+                    <span class="badge">{row.length > 1 || item.is_section ? contents : item.kind}</span>
                     {item.project && <span class="project">{projectName(item.project)}</span>}
                 </span>
             </th>
@@ -210,7 +216,7 @@ function Cells({ row }: { row: Row }) {
                 </div>
                 <small>{formatTime(item.deleted_at)}</small>
             </td>
-            <td class="muted" title={formatTime(item.expires_at)}>
+            <td class="muted" data-column="Kept until" title={formatTime(item.expires_at)}>
                 {formatDate(item.expires_at)}
             </td>
         </>

@@ -5,7 +5,7 @@ export type Item = Schemas["TrashItem"];
 export type Counts = Omit<Schemas["TrashCounts"], "next">;
 type Page = Schemas["TrashPage"];
 
-/** One item, or everything that went with several turns, such as a conversation and its memories. */
+/** One item, or everything that went with several turns or sections, such as a conversation or a document. */
 export type Row = [Item, ...Item[]];
 
 const PAGE_SIZE = 50;
@@ -13,11 +13,13 @@ const ITEMS_PER_PAGE_MAX = 2000;
 
 export function rowsOf(items: Item[]): Row[] {
     const keyOf = ({ batch, project }: Item) => `${batch} ${project}`;
-    const turns = new Map<string, number>();
-    for (const item of items) if (item.kind === "turn") turns.set(keyOf(item), (turns.get(keyOf(item)) ?? 0) + 1);
+    const parts = new Map<string, number>();
+    for (const item of items) {
+        if (item.kind === "turn" || item.is_section) parts.set(keyOf(item), (parts.get(keyOf(item)) ?? 0) + 1);
+    }
     const rows = new Map<string, Row>();
     for (const item of items) {
-        const key = (turns.get(keyOf(item)) ?? 0) > 1 ? keyOf(item) : item.id;
+        const key = (parts.get(keyOf(item)) ?? 0) > 1 ? keyOf(item) : item.id;
         const row = rows.get(key);
         if (row) row.push(item);
         else rows.set(key, [item]);
@@ -68,6 +70,11 @@ export async function* takeOut(
 
 export async function restoreEach(ids: string[]): Promise<void> {
     for (const id of ids) await patiently(() => request("POST", "api/trash/restore", { body: { id } }));
+}
+
+export async function restoreBatch(batch: number): Promise<void> {
+    const steps = takeOut("restore", { batch });
+    while (!(await steps.next()).done);
 }
 
 /** Studio deletes a selection note by note, with less than this between two. */

@@ -1,4 +1,5 @@
 // Counts a Word file's numbered paragraphs, so that clause 2.1 has its number.
+import { tickOf } from "./signs.ts";
 import { descendants, elementsIn, find, type Styles, valueOf } from "./xml.ts";
 
 const LEVELS = 9;
@@ -49,7 +50,7 @@ export class Numbers {
         return this.definitions.find((one) => one.localName === name && valueOf(one, attribute) === id);
     }
 
-    /** Counts a paragraph, and returns its number as it is printed. */
+    /** Counts a paragraph, and returns its number as it is printed, or its bullet if that is a box or a tick. */
     next(paragraph: Element): string | undefined {
         const style = find(paragraph, "pPr", "pStyle");
         const setting = (name: string) =>
@@ -62,7 +63,8 @@ export class Numbers {
         const levelAt = (at: number) => levels.find((level) => valueOf(level, "ilvl") === String(at));
         const formatAt = (at: number) => valueOf(find(levelAt(at), "numFmt"));
         const startAt = (at: number) => Number(valueOf(find(levelAt(at), "start")) ?? 1);
-        if (["bullet", "none", undefined].includes(formatAt(depth))) return undefined;
+        if (formatAt(depth) === "bullet") return tickOf(levelAt(depth));
+        if (["none", undefined].includes(formatAt(depth))) return undefined;
         const counts = (this.counts.get(abstract) ?? []).slice(0, depth + 1);
         const override = elementsIn(list).find((one) => valueOf(one, "ilvl") === String(depth));
         const restart = find(override, "startOverride");

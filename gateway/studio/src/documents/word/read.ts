@@ -81,7 +81,7 @@ function block(node: Node): string {
 }
 
 export async function readWord(bytes: ArrayBuffer): Promise<Text> {
-    const { file, hidden } = await repair(bytes);
+    const { file, hidden, warnings } = await repair(bytes);
     const convertImage = mammoth.images.imgElement(() => Promise.resolve({ src: "" }));
     const styleMap = ["p[style-name='Title'] => h1:fresh"];
     // The library takes the first in a browser, and the second under Node.js.
@@ -89,10 +89,7 @@ export async function readWord(bytes: ArrayBuffer): Promise<Text> {
     const { value } = await mammoth.convertToHtml(input, { convertImage, styleMap, includeEmbeddedStyleMap: false });
     const body = new DOMParser().parseFromString(`<body>${value}</body>`, "text/xml").documentElement;
     const text = `${childrenOf(body).map(block).filter(Boolean).join("\n\n")}\n`;
-    return {
-        text,
-        warnings: hidden
-            ? [`Hidden text and comments were left out, in ${hidden} ${hidden > 1 ? "places" : "place"}.`]
-            : [],
-    };
+    if (hidden)
+        warnings.add(`Hidden text and comments were left out, in ${hidden} ${hidden > 1 ? "places" : "place"}.`);
+    return { text, warnings: [...warnings] };
 }

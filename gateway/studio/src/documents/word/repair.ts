@@ -2,6 +2,7 @@
 import { DOMParser, XMLSerializer } from "@xmldom/xmldom";
 import JSZip from "jszip";
 import { Numbers } from "./numbers.ts";
+import { signOf } from "./signs.ts";
 import {
     ancestor,
     create,
@@ -17,17 +18,7 @@ import {
 } from "./xml.ts";
 
 const SHIFTED: Record<string, string> = { superscript: "⁰¹²³⁴⁵⁶⁷⁸⁹⁺⁻⁻⁼", subscript: "₀₁₂₃₄₅₆₇₈₉₊₋₋₌" };
-/** These fonts draw ticks and boxes in the place of letters. mammoth knows their other signs. */
-const SIGNS: Record<string, [string, string]> = {
-    Wingdings: ["\u00a8opqrxý\u00feüû", "☐☐☐☐☐☒☒☑✓✗"],
-    "Wingdings 2": ["\u00a3*OPQRST", "☐☐✗✓☒☑☒☒"],
-};
 const PAGE_FIELD = /^\s*(PAGE|NUMPAGES|SECTIONPAGES)\b/i;
-
-function signOf(font: string | undefined, code: number): string | undefined {
-    const [from = "", to = ""] = SIGNS[font ?? ""] ?? [];
-    return to[from.indexOf(String.fromCharCode(code >= 0xf000 ? code - 0xf000 : code))];
-}
 
 /** Returns whether it had hidden text. */
 function repairRun(run: Element, styles: Styles): boolean {
@@ -102,10 +93,27 @@ function headerText(root: Element): string {
     return pieces.join(" · ");
 }
 
+function warnOfUnread(root: Element, warnings: Set<string>): void {
+    const isArrow = (end: Element) => !["none", undefined].includes(valueOf(end, "type"));
+    const hasArrow =
+        [...descendants(root, "headEnd"), ...descendants(root, "tailEnd")].some(isArrow) ||
+        descendants(root, "stroke").some((stroke) => valueOf(stroke, "endarrow"));
+    if (hasArrow)
+        warnings.add(
+            "It has a drawing whose arrows, marks and places were not read, so its text may be in another order.",
+        );
+    if (descendants(root, "relIds").length)
+        warnings.add("It has a SmartArt diagram, whose text only `waggle import --documents` reads.");
+    if (descendants(root, "altChunk").length)
+        warnings.add("It has another file inside it, whose text was not read. Save it again in Word.");
+}
+
 export interface Repaired {
     file: ArrayBuffer;
     /** Runs, rows and comments. */
     hidden: number;
+    /** What has text or meaning that is not read. */
+    warnings: Set<string>;
 }
 
 export async function repair(bytes: ArrayBuffer): Promise<Repaired> {
@@ -135,10 +143,12 @@ export async function repair(bytes: ArrayBuffer): Promise<Repaired> {
     const numbers = new Numbers(await read(partOf("numbering")), styles);
     const hasEvenPages = isOn(find(await read(partOf("settings")), "evenAndOddHeaders"));
     let hidden = descendants(await read(partOf("comments")), "comment").length;
+    const warnings = new Set<string>();
     for (const name of [main, partOf("footnotes"), partOf("endnotes")]) {
         const root = await read(name);
         if (!root) continue;
         hidden += repairPart(root, styles);
+        warnOfUnread(root, warnings);
         for (const field of descendants(root, "fldSimple")) {
             for (const child of elementsIn(field)) field.parentNode?.insertBefore(child, field);
             remove(field);
@@ -167,5 +177,5 @@ export async function repair(bytes: ArrayBuffer): Promise<Repaired> {
             body?.insertBefore(create(body, "p", createRun(body, line)), body.firstChild);
         archive.file(name, new XMLSerializer().serializeToString(root));
     }
-    return { file: await archive.generateAsync({ type: "arraybuffer" }), hidden };
+    return { file: await archive.generateAsync({ type: "arraybuffer" }), hidden, warnings };
 }

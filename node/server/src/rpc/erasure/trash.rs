@@ -39,6 +39,7 @@ struct Chosen {
     removal: Removal,
     preview: String,
     texts: Vec<String>,
+    is_section: bool,
 }
 
 impl Chosen {
@@ -59,6 +60,7 @@ impl Chosen {
             project: self.entry.project,
             preview: self.preview,
             texts: self.texts,
+            is_section: self.is_section,
             batch: self.entry.batch,
             cause: self.removal.cause.word().to_owned(),
             deleted_by: self.removal.author.0,
@@ -270,8 +272,10 @@ fn visible(
     if !allows(right, &entry.project) || request.project.as_ref().is_some_and(is_elsewhere) {
         return None;
     }
+    let mut is_section = false;
     let (author, mut preview) = rows.in_trash(|trash| match entry.key {
         TenantKey::Memory(id) => trash.memory(id).map(|memory| {
+            is_section = memory.attributes().is_document();
             (
                 trash
                     .speaker_of(&memory)
@@ -321,5 +325,6 @@ fn visible(
         entry,
         removal,
         preview,
+        is_section,
     })
 }
