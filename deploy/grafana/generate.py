@@ -112,6 +112,8 @@ def consensus() -> list[Panel]:
         graph("Dormant replicas", "none", series("waggle_raft_dormant_replicas")),
         graph("Free disk", "bytes", series("waggle_storage_available_bytes")),
         graph("Data size", "bytes", series("waggle_storage_bytes", 'kind!="index"'), "{{instance}} {{kind}}"),
+        graph("Size of each shard", "bytes", f"max by (site, shard) ({series('waggle_shard_size_bytes')})", shard),
+        graph("Size of the last backup", "bytes", f"max by (site) ({series('waggle_backup_last_size_bytes')})", "{{site}}"),
         graph("Write stall", "bool_yes_no", series("waggle_storage_writes_stopped")),
         graph("Disk reserve reached", "bool_yes_no", series("waggle_storage_read_only")),
         graph("Age of the log write in progress", "s", series("waggle_storage_log_writing_seconds")),

@@ -89,6 +89,7 @@ kinds! {
     UNDER_REPLICATED = "under_replicated" Warning,
     NODE_UNREACHABLE = "node_unreachable" Warning,
     NODE_DRAINED = "node_drained" Warning,
+    PROJECTS_SUSPENDED = "projects_suspended" Warning,
     NODE_DAMAGED = "node_damaged" Warning,
     NODE_DEGRADED = "node_degraded" Warning,
     PEER_DISCONNECTED = "peer_disconnected" Warning,
@@ -319,6 +320,15 @@ fn of_cluster(cluster: &Cluster<'_>, now: Millis) -> Vec<Condition> {
             all.push(PEER_DIFFERS.with(
                 format!("{count} records of the peer {peer} are missing or different here"),
                 format!("run `waggle site verify {peer}`, which repairs them"),
+            ));
+        }
+        for (tenant, count) in &findings.suspended_projects {
+            let projects = if *count == 1 { "project is" } else { "projects are" };
+            all.push(PROJECTS_SUSPENDED.with(
+                format!(
+                    "{count} {projects} suspended in the tenant {tenant} since a restore, so members have no access"
+                ),
+                format!("check the members, and run `waggle project confirm --tenant-id {tenant}`"),
             ));
         }
         if findings.insufficient_index_bytes > 0 {

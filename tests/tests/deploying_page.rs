@@ -12,7 +12,7 @@ use waggle_tests::workspace;
 const SECONDS_MAX: u32 = 300;
 /// The ports of the page are these two digits and two more.
 const PORTS: &str = "127.0.0.1:77";
-const USED: [u16; 10] = [1, 2, 11, 12, 13, 21, 22, 23, 31, 32];
+const USED: [u16; 12] = [1, 2, 11, 12, 13, 14, 21, 22, 23, 24, 31, 32];
 
 /// The shell blocks before the load balancer section.
 pub(crate) fn pasted(page: &str) -> String {
@@ -27,7 +27,7 @@ fn free_ports() -> Result<String> {
         USED.iter()
             .all(|port| TcpListener::bind(("127.0.0.1", hundreds * 100 + port)).is_ok())
     };
-    let hundreds = (150..320).find(free).context("find ten free ports")?;
+    let hundreds = (150..320).find(free).context("find free ports")?;
     Ok(format!("127.0.0.1:{hundreds}"))
 }
 

@@ -40,6 +40,7 @@ mod insight;
 mod kill_nine;
 mod large_tenant;
 mod leaks;
+mod losses;
 mod many_clients;
 mod mishaps;
 mod moves;

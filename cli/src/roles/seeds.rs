@@ -80,7 +80,7 @@ impl Found {
                     "only cluster {} answers, and most of gateway.nodes are not in it",
                     placement.cluster
                 );
-                let next = "start the other nodes; if this is the right cluster, pass --cluster-id";
+                let next = "start the other nodes, or let them join; if this is the right cluster, pass --cluster-id";
                 return Err(Failure::new(failure::UNAVAILABLE, what).next(next).into());
             }
             let answers = nodes.into_iter().zip(told.drain(..));

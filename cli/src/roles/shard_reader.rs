@@ -132,11 +132,11 @@ impl ShardReader {
     }
 
     /// Tells the nodes that answer promptly that a backup is complete.
-    pub(crate) fn finish(&self, started_at: i64) {
+    pub(crate) fn finish(&self, started_at: i64, bytes: u64) {
         let told = self.found.channels.values().map(async |channel| {
             timeout(
                 NOTICE_TIME_MAX,
-                backups(self.connection(channel)).finish_backup(FinishBackupRequest { started_at }),
+                backups(self.connection(channel)).finish_backup(FinishBackupRequest { started_at, bytes }),
             )
             .await
         });

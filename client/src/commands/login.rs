@@ -172,7 +172,7 @@ pub(crate) fn sign_in(args: &Login) -> Result<(Context, Capabilities, String)> {
     if args.admin && !user.scopes.iter().any(|scope| scope == "admin:write") {
         let failure = Failure::new(failure::PERMISSION, "you are not an administrator");
         return Err(failure
-            .next("ask one to promote you, and sign in by invitation or with your account, not with an API key")
+            .next("ask one to promote you, wait a few seconds, and sign in by invitation or with your account, not with an API key")
             .into());
     }
     // A person who was invited again is another author, and keeps the spool that has their waiting messages.

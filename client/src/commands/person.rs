@@ -236,7 +236,9 @@ fn set_promoted(client: &Client, tenant: &str, args: &Named, promotes: bool) -> 
     args.common.output.show(&response, || match (promotes, is_unchanged) {
         (true, true) => format!("{name} is an administrator already, so nothing changed.\n"),
         (false, true) => format!("{name} was not promoted, so nothing changed.\n"),
-        (true, false) => "Promoted. It counts from their next sign-in.\n".to_owned(),
+        (true, false) => {
+            "Promoted. It counts for their sign-ins that begin a few seconds from now, or later.\n".to_owned()
+        }
         (false, false) => "Demoted. A key that has admin scopes itself keeps them.\n".to_owned(),
     })
 }

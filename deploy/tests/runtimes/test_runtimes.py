@@ -94,6 +94,35 @@ class Systemd(unittest.TestCase):
         self.assertEqual(until(api.contents), {stored})
         self.assertEqual(sh("systemctl is-enabled waggle-curator || true").strip(), "disabled")
 
+    def test_the_standalone_unit_grows_by_the_printed_commands(self):
+        options = "--url http://127.0.0.1:7700 --backup-to /var/lib/waggle-backups"
+        Path("/etc/waggle/standalone.env").write_text(f"OPTIONS={options}\n")
+        self.addCleanup(sh, "rm -rf /var/lib/waggle{,-backups}/* /etc/systemd/system/waggle-*; systemctl daemon-reload")
+        self.addCleanup(sh, "systemctl disable --now waggle-{backup,gateway,node,second}")
+        sh("systemctl enable --now waggle-standalone")
+        api = Api("127.0.0.1", json.loads(until(lambda: sh(STANDALONE_KEY)))["raw_api_key"])
+        stored = api.store()
+        until(lambda: list(Path("/var/lib/waggle-backups").glob("*/manifest.json")))
+        sh("systemctl stop waggle-standalone")
+
+        grow = f"""cd /; runuser -u waggle -- waggle cluster grow {options} --json --data /var/lib/waggle/standalone \\
+            --out /var/lib/waggle/bundles --this-machine 127.0.0.1 --add-machine 127.0.0.2 --add-machine 127.0.0.3"""
+        first, second, _ = json.loads(sh(grow))["machines"]
+        sh("\n".join(first["commands"]).replace("sudo ", ""))
+        self.assertEqual(until(api.contents), {stored})
+        # This machine stands in for the second one too, with a copy of the unit that has no drop-in.
+        sh("""sed '/^ExecStart=/i Environment=WAGGLE__NODE__ADMIN_LISTEN=127.0.0.2:7711' /lib/systemd/system/waggle-node.service \\
+            > /etc/systemd/system/waggle-second.service""")
+        commands = "\n".join(second["commands"]).replace("sudo ", "").replace("waggle-node", "waggle-second")
+        sh(f"cd {second['bundle']}\n{commands}")
+        until(lambda: sh("curl --fail http://127.0.0.2:7711/readyz"))
+
+        api.store()
+        moment = time.time()
+        gauge = "curl -s http://127.0.0.1:7711/metrics | grep ^waggle_backup_archived_until"
+        until(lambda: float(sh(gauge).split()[-1]) > moment)
+        self.assertEqual(sh("systemctl is-enabled waggle-standalone || true").strip(), "disabled")
+
     def test_the_standalone_unit_survives_a_reload_and_a_kill(self):
         Path("/etc/waggle/standalone.env").write_text("OPTIONS=--url http://127.0.0.1:7700 --backup-to /var/lib/waggle-backups\n")
         self.addCleanup(sh, "systemctl stop waggle-standalone")

@@ -43,7 +43,11 @@ pub(super) fn conditions(cluster: &Cluster<'_>) -> Vec<Condition> {
     let recover = "start the nodes that are down; if they are lost, see `waggle explain recovery`";
     all.extend(unreached(Some(cluster.placement), cluster.statuses).map(|why| SHARD_UNAVAILABLE.with(why, recover)));
     let under_replicated = under_replicated(cluster.placement);
-    all.extend(under_replicated.map(|why| UNDER_REPLICATED.with(format!("under-replicated: {why}"), JOIN)));
+    let remedy = match cluster.nodes().count() {
+        1 => format!("{JOIN}, or stay with one by `waggle cluster apply --replication 1`"),
+        _ => JOIN.to_owned(),
+    };
+    all.extend(under_replicated.map(|why| UNDER_REPLICATED.with(format!("under-replicated: {why}"), remedy)));
     let is_paused = cluster.findings().any(|(_, findings)| findings.is_repair_paused);
     if is_paused {
         let remedy =

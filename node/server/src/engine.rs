@@ -207,6 +207,7 @@ impl Engine {
             // What is known counts; the file only saves the next start from asking.
             Err(error) => tracing::warn!(%error, "the placement was not saved"),
         }
+        crate::status::warn_if_gone(self);
         if let Err(unsupported) = format::check(self.placement.load().format, self.formats)
             && !self.outgrown.is_cancelled()
         {

@@ -14,6 +14,7 @@ pub(crate) mod scrub;
 mod sentences;
 mod steady_time;
 mod stored_indexes;
+mod suspensions;
 pub(crate) mod sweep;
 pub(crate) mod trash;
 mod verification;
@@ -40,6 +41,7 @@ pub(crate) use runner::{Board, Job, Round, Scope};
 pub(crate) use sentences::Sentences;
 use steady_time::SteadyTime;
 pub(crate) use stored_indexes::StoreIndexes;
+pub(crate) use suspensions::Suspensions;
 pub(crate) use verification::Verification;
 
 /// The jobs of one node.
@@ -96,6 +98,10 @@ impl runner::Host for NodeHost {
         };
         let led = handles.iter().filter(|handle| handle.leads());
         led.map(ShardHandle::shard).collect()
+    }
+
+    fn is_retired(&self) -> bool {
+        crate::status::is_gone(&self.engine)
     }
 
     fn wall(&self) -> Millis {

@@ -189,11 +189,7 @@ impl Node {
             reconciler,
             streams,
         } = start::start(options, clock).await?;
-        if status::is_gone(&engine) {
-            tracing::warn!(
-                "this node was decommissioned and serves nothing; stop it. The machine can join under a new number"
-            );
-        }
+        status::warn_if_gone(&engine);
         let node = Self {
             site: Site::new(Arc::clone(&engine), streams.clone(), port_file),
             jobs: Jobs::new(Arc::clone(&engine)),
@@ -229,6 +225,7 @@ impl Node {
         jobs.start(jobs::Verification::new(engine()));
         jobs.start(jobs::Gauges::new(engine(), Arc::clone(&jobs.board)));
         jobs.start(jobs::KeyExpiry::new(engine()));
+        jobs.start(jobs::Suspensions::new(engine()));
         jobs.start(jobs::trash::Trash(engine()));
         jobs.start(Sweeps::new(engine()));
         jobs.start(Scrubber::new(engine(), incoming(), scrubs(), jobs.stopping()));

@@ -390,6 +390,14 @@ pub(crate) fn is_gone(engine: &Engine) -> bool {
         .is_some_and(|node| node.state == NodeState::Gone)
 }
 
+pub(crate) fn warn_if_gone(engine: &Engine) {
+    if is_gone(engine) && !engine.repair.has_said_gone.swap(true, Ordering::Relaxed) {
+        tracing::warn!(
+            "this node was decommissioned and serves nothing; stop it. The machine can join under a new number"
+        );
+    }
+}
+
 pub(crate) fn set_gauges(engine: &Engine) {
     let gauge = |value: u64| value as f64;
     let status = of(engine, Vec::new());
@@ -409,6 +417,9 @@ pub(crate) fn set_gauges(engine: &Engine) {
     metrics::gauge!("waggle_replication_factor").set(f64::from(engine.placement.load().replication));
     if let Some(at) = engine.last_backup.get() {
         metrics::gauge!("waggle_backup_last_success_timestamp_seconds").set(at.0 as f64 / 1e3);
+    }
+    if let Some(bytes) = engine.last_backup.bytes() {
+        metrics::gauge!("waggle_backup_last_size_bytes").set(gauge(bytes));
     }
     if let Some(at) = engine.last_backup.drilled() {
         metrics::gauge!("waggle_backup_last_drill_timestamp_seconds").set(at.0 as f64 / 1e3);

@@ -69,6 +69,10 @@ const GAUGES: &[(&str, &str)] = &[
         "When a restore drill last succeeded.",
     ),
     (
+        "waggle_backup_last_size_bytes",
+        "Size of the last complete backup of the cluster, or of the last base of a continuous one.",
+    ),
+    (
         "waggle_backup_last_success_timestamp_seconds",
         "When the last complete backup of the cluster began.",
     ),
@@ -113,6 +117,10 @@ const GAUGES: &[(&str, &str)] = &[
     (
         "waggle_shard_replicas_healthy",
         "Reachable, caught-up replicas, as seen by the leader.",
+    ),
+    (
+        "waggle_shard_size_bytes",
+        "Approximate size of a data shard's rows, as seen by the leader.",
     ),
     ("waggle_shard_unavailable", "Local shards without a leader."),
     (

@@ -298,7 +298,7 @@ fn write(
     lines.place(&mut manifest, parent_of(reader)?, &Continues::UNKNOWN);
     manifest.write(location)?;
     if args.tenant.is_none() && !args.erasures_only {
-        reader.finish(started_at.0);
+        reader.finish(started_at.0, manifest.bytes());
     }
     Ok(manifest)
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -53,13 +54,20 @@ pub(crate) struct LastBackup {
     began: SavedTime,
     archived_until: SavedTime,
     drilled: SavedTime,
+    /// The size of the last backup, or 0, and the file that keeps it.
+    bytes: AtomicU64,
+    bytes_file: PathBuf,
     /// When a follower of the log last asked, and for which entries.
     asked: Mutex<Option<(Instant, BTreeMap<u32, u64>)>>,
 }
 
 impl LastBackup {
     pub(crate) fn load(cluster_dir: &Path) -> Self {
+        let bytes_file = cluster_dir.join("last-backup-bytes");
+        let bytes = std::fs::read_to_string(&bytes_file).unwrap_or_default();
         Self {
+            bytes: AtomicU64::new(bytes.trim().parse().unwrap_or(0)),
+            bytes_file,
             began: SavedTime::load(cluster_dir.join("last-backup")),
             archived_until: SavedTime::load(cluster_dir.join("archived-until")),
             drilled: SavedTime::load(cluster_dir.join("last-drill")),
@@ -81,6 +89,16 @@ impl LastBackup {
             self.archived_until.set(Millis(0), 0)?;
         }
         self.began.set(at, 0)
+    }
+
+    pub(crate) fn bytes(&self) -> Option<u64> {
+        Some(self.bytes.load(Ordering::Relaxed)).filter(|bytes| *bytes > 0)
+    }
+
+    /// Blocks.
+    pub(crate) fn set_bytes(&self, bytes: u64) -> Result<(), IdentityError> {
+        self.bytes.store(bytes, Ordering::Relaxed);
+        identity::write(&self.bytes_file, format!("{bytes}\n").as_bytes(), Access::Everyone)
     }
 
     /// The last moment that continuous backup can restore. Before its first base, when it first asked.

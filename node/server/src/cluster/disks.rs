@@ -24,6 +24,7 @@ pub(crate) struct NodeProbes(pub(crate) Arc<Engine>);
 
 impl Job for NodeProbes {
     const NAME: &str = "node_probes";
+    const CALLS_PEERS: bool = true;
     const INTERVAL: Duration = DISKS_EVERY;
     const WAITS_AT_START: bool = true;
 

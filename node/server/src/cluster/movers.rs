@@ -32,6 +32,7 @@ use waggle_proto::wire::{self, ProveMoveReply, ProveMoveRequest, PullMoveReply, 
 
 use super::moving::{at_leader, is_refusal, prove_here, pull_here, step_here};
 use crate::engine::Engine;
+use crate::engine::move_board::Seen;
 use crate::error::CallError;
 use crate::jobs::{Job, Round, Scope};
 use changes::change;
@@ -45,6 +46,8 @@ const IDLE_ROUND_EVERY: Duration = Duration::from_secs(5);
 const GRACE_POLL: Duration = Duration::from_secs(2);
 /// Maximum duration of the write freeze. A move that needs longer is aborted.
 const FREEZE_MAX: Duration = Duration::from_secs(2);
+/// The same for a slot without rows, for which no write is likely to wait.
+const EMPTY_FREEZE_MAX: Duration = Duration::from_secs(30);
 /// Writes are frozen only once the target lags by at most this many changes.
 const LAG_MAX: u64 = 256;
 /// Maximum number of changes that the source records for a move. A move that exceeds it cannot keep up with the writes, and is
@@ -151,8 +154,8 @@ async fn copy(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
         Err(status) => {
             let age = engine.clock.wall().0.saturating_sub(mv.started_at.0);
             let is_late = u128::try_from(age).unwrap_or(0) > MOVE_TIME_MAX.as_millis();
-            let frozen_since = engine.moves.seen(mv.id).frozen;
-            if is_late || frozen_since.is_some_and(|since| since.elapsed() >= FREEZE_MAX) {
+            let seen = engine.moves.seen(mv.id);
+            if is_late || seen.frozen.is_some_and(|since| since.elapsed() >= freeze_max(&seen)) {
                 return abort(engine, mv, status.message()).await;
             }
             Err(status)
@@ -174,6 +177,7 @@ async fn try_copy(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
         engine.moves.note(mv.id, |seen| seen.step = "copying");
         let pulled = pull(engine, mv).await?;
         check_recorded_changes(pulled.noted + pulled.lag)?;
+        engine.moves.note(mv.id, |seen| seen.is_empty = is_empty(&pulled));
         if !pulled.copied || pulled.lag > LAG_MAX {
             return Ok(());
         }
@@ -181,7 +185,8 @@ async fn try_copy(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
             return Ok(());
         }
     }
-    let until = engine.moves.frozen_since(mv.id) + FREEZE_MAX;
+    let limit = freeze_max(&engine.moves.seen(mv.id));
+    let until = engine.moves.frozen_since(mv.id) + limit;
     let result = tokio::time::timeout_at(until, cut_over(engine, mv)).await;
     match result {
         // Activate the target immediately: until then, neither shard serves the unit.
@@ -189,7 +194,7 @@ async fn try_copy(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
         Ok(Err(status)) => Err(status),
         Err(_) => Err(Status::deadline_exceeded(format!(
             "writes would have waited longer than {} s{}",
-            FREEZE_MAX.as_secs(),
+            limit.as_secs(),
             if uses_running_checksum(engine) {
                 ""
             } else {
@@ -197,6 +202,15 @@ async fn try_copy(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
             }
         ))),
     }
+}
+
+const fn is_empty(pulled: &PullMoveReply) -> bool {
+    pulled.copied && pulled.rows == 0 && pulled.noted == 0 && pulled.lag == 0
+}
+
+/// A coordinator that takes over a frozen move has seen no copy, and keeps to the short limit.
+const fn freeze_max(seen: &Seen) -> Duration {
+    if seen.is_empty { EMPTY_FREEZE_MAX } else { FREEZE_MAX }
 }
 
 fn check_recorded_changes(noted: u64) -> Result<(), Status> {
@@ -231,6 +245,11 @@ async fn cut_over(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
             break pulled;
         }
     };
+    if engine.moves.seen(mv.id).is_empty && !is_empty(&pulled) {
+        // The next round goes on with the short limit.
+        engine.moves.note(mv.id, |seen| seen.is_empty = false);
+        return Err(Status::unavailable("the first rows arrived just before the freeze"));
+    }
     report_step("proving");
     let used_running_checksum = uses_running_checksum(engine);
     // Request both checksums concurrently, because writes are blocked. The source has recorded no changes since the freeze.
@@ -395,4 +414,29 @@ async fn request_proof(
         },
     )
     .await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_unit_that_is_known_to_be_empty_may_stay_frozen_for_long() {
+        let limit = |rows, lag, copied| {
+            let pulled = PullMoveReply {
+                rows,
+                lag,
+                copied,
+                ..PullMoveReply::default()
+            };
+            freeze_max(&Seen {
+                is_empty: is_empty(&pulled),
+                ..Seen::default()
+            })
+        };
+        assert_eq!(limit(0, 0, true), EMPTY_FREEZE_MAX);
+        let others = [limit(1, 0, true), limit(0, 1, true), limit(0, 0, false)];
+        assert_eq!(others, [FREEZE_MAX; 3]);
+        assert_eq!(freeze_max(&Seen::default()), FREEZE_MAX);
+    }
 }

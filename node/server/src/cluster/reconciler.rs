@@ -121,6 +121,7 @@ struct Leadership(Arc<Reconciler>, Receiver<u64>);
 
 impl Job for Leadership {
     const NAME: &str = "leadership";
+    const CALLS_PEERS: bool = true;
     const INTERVAL: Duration = ROUND_EVERY;
 
     async fn run(&mut self, round: &mut Round) {
@@ -180,6 +181,7 @@ struct RemotePlacement {
 
 impl Job for RemotePlacement {
     const NAME: &str = "remote_placement";
+    const CALLS_PEERS: bool = true;
     const INTERVAL: Duration = ROUND_EVERY;
     const WAITS_AT_START: bool = true;
 

@@ -36,6 +36,8 @@ pub(crate) struct Decision {
 pub(crate) struct Seen {
     pub(crate) rows: u64,
     pub(crate) lag: u64,
+    /// The unit had no rows when it was last copied.
+    pub(crate) is_empty: bool,
     pub(crate) step: &'static str,
     pub(crate) frozen: Option<Instant>,
     pub(crate) frozen_ms: u64,

@@ -33,6 +33,8 @@ pub(crate) struct Repair {
     pub(crate) monitor: RwLock<Monitor>,
     /// `repair.paused` in the cluster's policy, if this node has a replica of the meta shard.
     pub(crate) is_paused: AtomicBool,
+    /// The log has said that this node was decommissioned.
+    pub(crate) has_said_gone: AtomicBool,
     /// `repair.in_place`, likewise.
     pub(crate) is_in_place: Mutex<Option<bool>>,
     pub(crate) stalls: Stalls,
@@ -46,6 +48,8 @@ pub(crate) struct Repair {
     pub(crate) blocked_peers: Mutex<BTreeMap<String, String>>,
     /// Likewise, how many records of each peer the last verification found missing or different.
     pub(crate) differing_peers: Mutex<BTreeMap<String, u64>>,
+    /// Likewise, how many projects of each tenant are suspended.
+    pub(crate) suspended_projects: Mutex<BTreeMap<String, u64>>,
 }
 
 impl Repair {
@@ -86,6 +90,7 @@ impl Engine {
             discardable_replicas: offer.unwrap_or_default(),
             blocked_peers: self.repair.blocked_peers.lock().clone(),
             differing_peers: self.repair.differing_peers.lock().clone(),
+            suspended_projects: self.repair.suspended_projects.lock().clone(),
             idle_peers: self.repair.idle_peers.lock().clone(),
             lost_peers: self.repair.lost_peers.lock().clone().into_iter().collect(),
             damage: damage.map(|(shard, cause)| (shard.0, cause)).collect(),

@@ -39,6 +39,8 @@ pub(crate) trait Job: Send + 'static {
     const BACKOFF_MAX: Duration = Duration::from_secs(30);
     /// Whether the first round waits for the interval too.
     const WAITS_AT_START: bool = false;
+    /// Whether it calls other nodes in every round. They refuse a decommissioned node, so such a job then ends.
+    const CALLS_PEERS: bool = false;
 
     fn run(&mut self, round: &mut Round) -> impl Future<Output = ()> + Send;
 
@@ -87,6 +89,7 @@ impl Round {
 /// What the runner needs of a node.
 pub(super) trait Host: Send {
     fn led(&self, scope: Scope) -> Vec<ShardId>;
+    fn is_retired(&self) -> bool;
     fn wall(&self) -> Millis;
     fn trusted_time(&mut self) -> Option<Millis>;
 }
@@ -160,6 +163,10 @@ pub(super) async fn supervise<J: Job>(mut job: J, mut host: impl Host, board: Ar
     board.0.lock().entry(J::NAME).or_default();
     let mut pause = if J::WAITS_AT_START { J::INTERVAL } else { Duration::ZERO };
     loop {
+        if J::CALLS_PEERS && host.is_retired() {
+            board.0.lock().remove(J::NAME);
+            return std::future::pending().await;
+        }
         let attempt = async {
             tokio::select! {
                 () = job.woken() => {}
@@ -221,6 +228,10 @@ mod tests {
     impl Host for Leader {
         fn led(&self, scope: Scope) -> Vec<ShardId> {
             Vec::from_iter((scope == Scope::DataLeaders).then_some(ShardId(7)))
+        }
+
+        fn is_retired(&self) -> bool {
+            false
         }
 
         fn wall(&self) -> Millis {

@@ -49,10 +49,16 @@ impl BackupService for BackupCalls {
         &self,
         request: Request<wire::FinishBackupRequest>,
     ) -> Result<Response<wire::FinishBackupReply>, Status> {
-        let at = Millis(request.into_inner().started_at).min(self.engine.clock.wall());
+        let request = request.into_inner();
+        let at = Millis(request.started_at).min(self.engine.clock.wall());
         let noted = self
             .engine
-            .blocking(move |engine| Ok(engine.last_backup.set(at)))
+            .blocking(move |engine| {
+                Ok(engine
+                    .last_backup
+                    .set(at)
+                    .and(engine.last_backup.set_bytes(request.bytes)))
+            })
             .await?;
         noted.map_err(|error| Status::internal(error.to_string()))?;
         Ok(Response::new(wire::FinishBackupReply {}))

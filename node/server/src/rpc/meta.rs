@@ -312,7 +312,15 @@ impl MetaService for MetaCalls {
     }
 
     async fn create_key(&self, request: Request<CreateKeyRequest>) -> Result<Response<KeyInfo>, Status> {
-        let request = request.into_inner();
+        let certificate = request
+            .extensions()
+            .get::<waggle_config::certificates::Subject>()
+            .copied();
+        let mut request = request.into_inner();
+        // No key stands behind `cluster operator-key`, so the audit log names the certificate that asked.
+        if let Some(certificate) = certificate.filter(|_| request.principal == crate::engine::SYSTEM) {
+            request.principal = format!("certificate:{}-{}", certificate.role.word(), certificate.id);
+        }
         let info = request.key.ok_or_else(|| CallError::invalid("key", "is missing"))?;
         if request.secret_hash.len() != 32 {
             return Err(CallError::invalid("secret_hash", "has 32 bytes").into());

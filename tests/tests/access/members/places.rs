@@ -123,6 +123,12 @@ async fn after_a_restore_nobody_is_let_in_until_the_members_are_confirmed() -> R
         );
     }
 
+    let status_warns = async |expected: bool| {
+        let status = Operator::of_cluster(&dev)?.run("status").await?.to_string();
+        anyhow::ensure!(status.contains("4 projects are suspended") == expected, "{status}");
+        Ok(())
+    };
+    eventually(async || status_warns(true).await).await?;
     let operator = Operator::of(&dev)?;
     let (code, _, shown) = operator.attempt("project confirm", "").await?;
     assert!(
@@ -130,6 +136,7 @@ async fn after_a_restore_nobody_is_let_in_until_the_members_are_confirmed() -> R
         "{shown}"
     );
     operator.run("project confirm --yes").await?;
+    eventually(async || status_warns(false).await).await?;
     assert!(hana.finds("lawsuit", "patent").await? && !ben.finds("lawsuit", "patent").await?);
     company.assert_restricted(&[ben]).await?;
     dev.stop()

@@ -197,6 +197,40 @@ async fn a_new_invitation_ends_the_unused_one_and_no_sign_in() -> Result<()> {
     Ok(())
 }
 
+/// Two procedures of SECURITY.md.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_operator_replaces_an_administrator_whose_laptop_is_lost() -> Result<()> {
+    let site = Site::start(&Arc::default(), &[]).await?;
+    let operator = waggle_tests::operator::Operator::of(&site.dev)?;
+    let mut sign_ins = Vec::new();
+    for invite in ["person invite Ana", "person invite Ana --again", "person invite Ben"] {
+        let invited = operator.run(invite).await?;
+        let invitation = invited["invitation"].as_str().context("an invitation")?;
+        let tokens = site.sign_in(&mut Browser::new(), invitation).await?;
+        let token = tokens["access_token"].as_str().context("a token")?.to_owned();
+        assert_eq!(site.get("/api/me", &token).await?.0, 200);
+        sign_ins.push((invited, token));
+    }
+    let (lost, token) = &sign_ins[0];
+    let id = lost["key_id"].as_str().context("a key")?;
+    let of_cluster = waggle_tests::operator::Operator::of_cluster(&site.dev)?;
+    of_cluster.run(&format!("key revoke --api-key-id {id}")).await?;
+    eventually(async || {
+        ensure!(
+            site.get("/api/me", token).await?.0 == 401,
+            "the lost laptop still works"
+        );
+        Ok(())
+    })
+    .await?;
+    assert_eq!(site.get("/api/me", &sign_ins[1].1).await?.0, 200);
+
+    let team = operator.run("person promote Ben").await?;
+    let (_, ben) = site.get("/api/me", &sign_ins[2].1).await?;
+    assert_eq!(team["administrators"], json!([ben["person"]["id"]]), "{team}");
+    Ok(())
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn codes_invitations_registrations_and_grants_have_their_limits() -> Result<()> {
     let clock = Arc::<Ahead>::default();

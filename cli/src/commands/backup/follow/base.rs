@@ -120,7 +120,7 @@ pub(super) fn take<'a>(settings: &Settings<'a>, monitor: &mut Monitor<'_>, known
         return Err(error);
     }
     log.publish();
-    reader.finish(started_at.0);
+    reader.finish(started_at.0, manifest.bytes());
     let due = began + waits.unwrap_or(settings.every);
     Ok(Begun {
         log,

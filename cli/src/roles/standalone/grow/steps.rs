@@ -34,7 +34,10 @@ impl Steps {
         for machine in &self.machines {
             let place = match &machine.bundle {
                 None => "On this machine".to_owned(),
-                Some(bundle) => format!("Move {} to {}, and in that folder", bundle.display(), machine.address),
+                Some(bundle) => {
+                    let host = machine.address.rsplit_once(':').map_or("", |(host, _)| host);
+                    format!("Move {} to {host}, and in that folder", bundle.display())
+                }
             };
             let _ = writeln!(text, "\n{place}, run:\n");
             for command in &machine.commands {
