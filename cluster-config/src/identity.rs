@@ -34,6 +34,12 @@ impl DataDir {
         self.root.join("lock")
     }
 
+    /// Has the admin listener's URL at the last start of `waggle standalone` or `waggle dev`.
+    #[doc(hidden)]
+    pub fn admin_url(&self) -> PathBuf {
+        self.root.join("identity/admin-url")
+    }
+
     pub fn pepper(&self) -> PathBuf {
         self.root.join("secrets/pepper")
     }

@@ -2,6 +2,7 @@
 
 mod backups;
 mod causes;
+mod kinds;
 mod nodes;
 mod replicas;
 
@@ -17,6 +18,7 @@ use waggle_proto::wire;
 
 use crate::model::{output, time};
 use crate::state::App;
+use kinds::*;
 pub(crate) use replicas::{under_replicated, unreached};
 
 const CERTIFICATE_NOTICE: i64 = 14 * Millis::DAY;
@@ -61,56 +63,6 @@ output! {
 /// A kind of condition.
 #[derive(Clone, Copy)]
 struct Kind(&'static str, Severity);
-
-macro_rules! kinds {
-    ($($constant:ident = $name:literal $severity:ident,)*) => {
-        $(const $constant: Kind = Kind($name, Severity::$severity);)*
-        const KINDS: &[Kind] = &[$($constant),*];
-    };
-}
-
-kinds! {
-    SHARD_UNAVAILABLE = "shard_unavailable" Critical,
-    REPLICA_DAMAGED = "replica_damaged" Critical,
-    REPLICAS_DISAGREE = "replicas_disagree" Critical,
-    NO_SPARE_NODE = "no_spare_node" Critical,
-    CERTIFICATE_EXPIRED = "certificate_expired" Critical,
-    CERTIFICATE_MISSING = "certificate_missing" Critical,
-    WRITES_REFUSED = "writes_refused" Critical,
-    HOOK_FAILING = "hook_failing" Critical,
-    CERTIFICATE_ORDER_FAILED = "certificate_order_failed" Warning,
-    DISK_SPACE_LOW = "disk_space_low" Warning,
-    DISK_SLOW = "disk_slow" Warning,
-    NETWORK_SLOW = "network_slow" Warning,
-    EMBEDDING_FAILING = "embedding_failing" Warning,
-    UPGRADE_UNFINISHED = "upgrade_unfinished" Warning,
-    REDUNDANCY_LOST = "redundancy_lost" Warning,
-    REPLICA_STALLED = "replica_stalled" Warning,
-    UNDER_REPLICATED = "under_replicated" Warning,
-    NODE_UNREACHABLE = "node_unreachable" Warning,
-    NODE_DRAINED = "node_drained" Warning,
-    PROJECTS_SUSPENDED = "projects_suspended" Warning,
-    NODE_DAMAGED = "node_damaged" Warning,
-    NODE_DEGRADED = "node_degraded" Warning,
-    PEER_DISCONNECTED = "peer_disconnected" Warning,
-    PEER_SHARES_NOTHING = "peer_shares_nothing" Warning,
-    PEER_BLOCKED = "peer_blocked" Warning,
-    PEER_DIFFERS = "peer_differs" Warning,
-    REPAIR_PAUSED = "repair_paused" Warning,
-    ZONE_MAJORITY = "zone_majority" Warning,
-    CERTIFICATE_EXPIRING = "certificate_expiring" Warning,
-    BACKUP_MISSING = "backup_missing" Warning,
-    BACKUP_OLD = "backup_old" Warning,
-    ARCHIVE_BEHIND = "archive_behind" Warning,
-    BACKUP_FAILING = "backup_failing" Warning,
-    BACKUP_LOCATION = "backup_location" Warning,
-    BACKUP_SAME_DISK = "backup_same_disk" Warning,
-    BACKUP_OTHER_LINES = "backup_other_lines" Warning,
-    CLOCK_DIFFERS = "clock_differs" Warning,
-    TIMESTAMPS_AHEAD = "timestamps_ahead" Warning,
-    INDEX_BUDGET_LOW = "index_budget_low" Warning,
-    GATEWAY_WARNING = "gateway_warning" Warning,
-}
 
 impl Kind {
     fn with(self, message: impl Into<String>, remedy: impl Into<String>) -> Condition {

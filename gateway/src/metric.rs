@@ -7,7 +7,7 @@ use metrics::{describe_counter, describe_gauge, describe_histogram};
 pub(crate) fn describe() {
     describe_counter!(
         "waggle_gateway_requests_total",
-        "Completed requests, by surface, operation and code."
+        "Completed requests, by surface, operation and code. Failed tool calls count as 200."
     );
     describe_histogram!(
         "waggle_gateway_request_duration_seconds",
@@ -19,11 +19,11 @@ pub(crate) fn describe() {
     );
     describe_counter!(
         "waggle_gateway_calls_total",
-        "Calls over MCP and REST, by surface, operation and outcome."
+        "Calls over MCP and REST, by surface, operation and outcome; unknown if the key could not be verified."
     );
     describe_gauge!(
         "waggle_condition",
-        "How many conditions of each name `waggle status` reports."
+        "How many conditions of each name `waggle status` reports. A scrape waits up to 1 s for the nodes."
     );
     describe_gauge!(
         "waggle_cause",
@@ -42,10 +42,22 @@ pub(crate) fn describe() {
         "waggle_gateway_audit_dropped_total",
         "Calls left out of the audit log because its queue was full."
     );
+    describe_counter!(
+        "waggle_gateway_hook_runs_total",
+        "Runs of pre-store hooks, by hook and outcome: allow, modify, deny or failed."
+    );
+    describe_histogram!(
+        "waggle_gateway_hook_duration_seconds",
+        "Latency of a pre-store hook, by hook."
+    );
+    describe_counter!(
+        "waggle_gateway_hook_loads_total",
+        "Loads of the hooks file, by outcome: loaded or refused."
+    );
     describe_counter!("waggle_gateway_response_bytes_total", "Bytes of tool responses.");
     describe_counter!(
         "waggle_gateway_response_bytes",
-        "Older name of the same counter with the _total suffix."
+        "Older name of the same counter with the _total suffix. `promtool check metrics` flags it."
     );
     describe_counter!(
         "waggle_mcp_protocol_requests_total",
@@ -64,11 +76,11 @@ pub(crate) fn describe() {
     );
     describe_counter!(
         "waggle_auth_jwks_fetches_total",
-        "Fetches of the identity provider's signing keys, by outcome."
+        "Fetches of the identity provider's signing keys, by outcome: ok or error."
     );
     describe_counter!(
         "waggle_auth_provider_requests_total",
-        "Sign-ins and checks at the identity provider, by outcome."
+        "Sign-ins and checks at the identity provider, by outcome: ok, refused or error."
     );
     describe_gauge!(
         "waggle_auth_key_cache_age_seconds",

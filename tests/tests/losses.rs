@@ -38,7 +38,12 @@ sed -e 's/data-2/data-4/; s/node-2/node-4/; s/token-2/token-4/; s/12"/14"/; s/22
 start node 4
 until operator nodes replace 2 --by 4; do sleep 0.5; done
 until operator nodes list | grep -q gone; do sleep 0.5; done
-echo "its log: $(start node 2; until grep -o 'was decommissioned' node-2.log; do sleep 0.2; done; stop node-2)"
+start node 2
+until grep -q 'was decommissioned' node-2.log; do sleep 0.2; done
+refusals() { sleep 2; cat node-{1,3,4}.log | grep -c 'refused a decommissioned node' || true; }
+[ "$(refusals)" = "$(refusals)" ]
+echo "notices of its end: $(grep -c 'was decommissioned' node-2.log)"
+stop node-2
 "#;
 
 const AFTER_ROTATION: &str = r#"
@@ -95,7 +100,7 @@ fn a_cluster_recovers_from_a_lost_operator_key_a_stolen_disk_and_stolen_secrets(
     ];
     let said = run(&steps.concat())?;
     for wanted in [
-        "its log: was decommissioned",
+        "notices of its end: 1",
         "the thief is refused",
         "the old key is refused",
         "restored: The new CA works",

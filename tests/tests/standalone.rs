@@ -109,6 +109,17 @@ async fn a_revoked_operator_key_stays_so_and_a_promotion_names_its_person() -> R
     let first = "--key-file data/secrets/operator-key";
     let keys: Value = serde_json::from_str(&run(&url, &format!("key list --tenant-id system --json {first}"))?)?;
     let id = keys["api_keys"][0]["api_key_id"].as_str().context("a key")?;
+    // The directory counts before a variable that was set for another server.
+    let by_data = run("elsewhere", "key list --tenant-id system --json --data data")?;
+    assert!(by_data.contains(id), "{by_data}");
+    run("elsewhere", "nodes list --data data")?;
+    for (words, cause) in [
+        ("nodes list --data nowhere", "admin-url"),
+        ("memory list --data data", "public address"),
+    ] {
+        let refusal = run(&url, words).err().context(words)?.to_string();
+        assert!(refusal.contains(cause), "{refusal}");
+    }
     run(&url, "cluster operator-key --data data --out second-key")?;
     run(&url, &format!("key revoke --api-key-id {id} --key-file second-key"))?;
     let revoked = std::fs::read(data.join("secrets/operator-key"))?;

@@ -64,7 +64,7 @@ pub fn start(tasks: &Tasks) -> Result<PrometheusHandle> {
 fn describe() {
     metrics::describe_gauge!(
         "waggle_certificate_expires_at_seconds",
-        "Expiry of a certificate as Unix time, by kind."
+        "Expiry of a certificate as Unix time, by kind: own, authority or https."
     );
     metrics::describe_gauge!(
         "waggle_certificate_overdue_at_seconds",
@@ -75,5 +75,8 @@ fn describe() {
         "waggle_format_version_supported_max",
         "Newest format version that this binary supports."
     );
-    metrics::describe_histogram!("waggle_runtime_late_seconds", "Scheduler lag of the async runtime.");
+    metrics::describe_histogram!(
+        "waggle_runtime_late_seconds",
+        "Scheduler lag of the async runtime, which indicates CPU starvation."
+    );
 }

@@ -14,7 +14,7 @@ use waggle_client::context::{self, Context};
 use waggle_client::failure::{self, Failure};
 use waggle_client::output::print;
 use waggle_config::checked::LogFormat;
-use waggle_config::identity::DataDir;
+use waggle_config::identity::{self, Access, DataDir};
 use waggle_config::keys;
 use waggle_config::limits::{CallLimits, DRAIN_TIME_MAX};
 use waggle_config::runtime::clock::{Clock, System};
@@ -281,6 +281,7 @@ async fn serve(args: Args, settings: settings::Settings) -> Result<()> {
         .admin_address()
         .map(|address| format!("http://{address}"))
         .unwrap_or_default();
+    identity::write(&claimed.dir.admin_url(), admin_url.as_bytes(), Access::Everyone)?;
     save_context(&claimed.dir, &mcp_url, &admin_url, gateway.public_address().port());
     let data_dir = claimed.dir.root();
     let program = program_as_called();

@@ -256,6 +256,7 @@ async fn serve(
         "{admin_scheme}://{}",
         gateway.admin_address().unwrap_or(config.admin_listen())
     );
+    identity::write(&dir.admin_url(), admin_url.as_bytes(), Access::Everyone)?;
     let ready = json!({
         "mcp_url": mcp_url,
         "listen": address,

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
+use waggle_config::identity::DataDir;
 
 use super::http::{ca_file_variable, http_trusting};
 use super::{Client, Credential, SignIn, check_scheme, variable_text, without_mcp};
@@ -25,6 +26,10 @@ pub struct ClientArgs {
     /// Context to use. Default: WAGGLE_CONTEXT, then that of `waggle login`, then that of the first `waggle dev`.
     #[arg(long, value_name = "NAME")]
     context: Option<String>,
+    /// For an operator's command, the data directory of a running `waggle standalone` or `waggle dev`. It supplies the
+    /// admin listener and the operator's key, instead of any variable or context.
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["url", "context"])]
+    data: Option<PathBuf>,
 }
 
 /// Which listener a command talks to, and with which key of a context.
@@ -204,6 +209,9 @@ impl ClientArgs {
     }
 
     fn base(&self, side: Side, context: Option<&Context>) -> Result<String> {
+        if let (Some(data), None) = (&self.data, &self.url) {
+            return admin_url_in(data, side);
+        }
         let variable = match side {
             Side::Public => "WAGGLE_URL",
             Side::Admin => "WAGGLE_ADMIN_URL",
@@ -245,6 +253,9 @@ impl ClientArgs {
         if let Some(path) = &self.key_file {
             return Credential::read(path);
         }
+        if let Some(data) = &self.data {
+            return Credential::read(&DataDir::new(data).operator_key());
+        }
         if let Some(key) = variable_text("WAGGLE_KEY") {
             return Ok(Credential::Key(key.trim().to_owned()));
         }
@@ -271,6 +282,26 @@ impl ClientArgs {
         };
         Credential::read(path)
     }
+}
+
+fn admin_url_in(data: &Path, side: Side) -> Result<String> {
+    if side == Side::Public {
+        let failure = Failure::new(
+            failure::USAGE,
+            "this needs the public address, and --data names only the admin listener",
+        );
+        return Err(failure
+            .next("pass --url and --key-file instead, or --gateway-url where the command has it")
+            .into());
+    }
+    let file = DataDir::new(data).admin_url();
+    let text = std::fs::read_to_string(&file).map_err(|error| {
+        Failure::new(failure::USAGE, format!("cannot read {}: {error}", file.display()))
+            .next("name the data directory of a running `waggle standalone` or `waggle dev`, and run this as its user")
+    })?;
+    let url = text.trim();
+    check_scheme(url)?;
+    Ok(url.to_owned())
 }
 
 /// A context for the very same gateway comes first.

@@ -306,22 +306,46 @@ fn a_certificate_of_a_day_has_one_condition_once_something_is_wrong() {
 }
 
 #[test]
-fn every_condition_has_one_alert_and_a_remedy_in_the_manual() {
-    let read = |path| std::fs::read_to_string(format!("{}/../{path}", env!("CARGO_MANIFEST_DIR"))).unwrap();
-    let manual = read("docs/operate/conditions.md");
-    let rules = read("deploy/prometheus/alerts.yaml");
+fn the_reference_page_has_the_tables_of_the_kinds() {
+    const HEADER: &str = "| Name | Meaning | Remedy | Alert |\n|---|---|---|---|\n";
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/operate/conditions.md");
+    let written = std::fs::read_to_string(path).unwrap();
+    let parts = Vec::from_iter(written.split(HEADER));
+    assert_eq!(parts.len(), 3, "one table for each severity");
+    let mut page = parts[0].to_owned();
+    for (severity, part) in [(Severity::Critical, parts[1]), (Severity::Warning, parts[2])] {
+        page += HEADER;
+        for entry in MANUAL.iter().filter(|entry| entry.kind.1 == severity) {
+            let Entry {
+                kind,
+                alert,
+                meaning,
+                remedy,
+            } = entry;
+            page += &format!("| `{}` | {meaning} | {remedy} | `{alert}` |\n", kind.0);
+        }
+        page += "\n";
+        page += part.split_once("\n\n").unwrap().1;
+    }
+    if std::env::var_os("UPDATE").is_some() {
+        std::fs::write(path, &page).unwrap();
+        return;
+    }
+    assert!(
+        page == written,
+        "docs/operate/conditions.md is stale: run make generate"
+    );
+}
+
+#[test]
+fn every_condition_has_one_alert() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/prometheus/alerts.yaml");
+    let rules = std::fs::read_to_string(path).unwrap();
     let rule = |name: &str| rules.split("- alert: ").find(|rule| rule.lines().next() == Some(name));
-    for Kind(name, severity) in KINDS {
-        let row = manual.lines().find(|line| line.starts_with(&format!("| `{name}` |")));
-        let cells: Vec<&str> = row
-            .expect(name)
-            .split('|')
-            .map(|cell| cell.trim_matches([' ', '`']))
-            .collect();
-        let [_, _, _, remedy, alert, _] = cells[..] else {
-            panic!("{name}: {cells:?}")
-        };
-        assert!(!remedy.is_empty() && rule(alert).is_some(), "{name}");
+    for entry in MANUAL {
+        let Kind(name, severity) = &entry.kind;
+        let alert = entry.alert;
+        assert!(rule(alert).is_some(), "{name}");
         let general = if *severity == Severity::Critical {
             "WaggleCriticalCondition"
         } else {

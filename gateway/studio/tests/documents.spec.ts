@@ -58,8 +58,12 @@ test("after a Word file is replaced, agents get only the new text", async ({ pag
     await button(page, "Delete it").click();
     await expect(list(page, "Documents")).toBeHidden();
     expect(await ask(api, "hotel cost")).not.toContain("euros");
+    await button(page, "Undo").click();
+    await choose(list(page, "Documents"), "Delete");
+    await button(page, "Delete it").click();
+    await expect(list(page, "Documents")).toBeHidden();
     await openPage(page, "Trash");
-    await button(page.getByRole("row").filter({ hasText: "2 sections" }), "Restore").click();
+    await button(page.getByRole("row").filter({ hasText: /Travel, final.*2 sections/s }), "Restore").click();
     await expect(page.getByText("Restored 2 memories.")).toBeVisible();
     expect(await ask(api, "hotel cost and meals")).toMatch(/(?=.*175 euros)(?=.*28 euros)/s);
 });

@@ -29,7 +29,10 @@ pub fn describe() {
     describe_counter!(ERRORS, "Failed or refused connections, requests and batches, by code.");
     describe_counter!(REFUSED, "Records put in quarantine, by reason.");
     describe_counter!(REPAIRED, "Records repaired by verification.");
-    describe_gauge!(CONNECTED, "1 if the site is connected to the peer.");
+    describe_gauge!(
+        CONNECTED,
+        "1 if the site is connected to the peer; 0 also if it is paused or only invited."
+    );
     describe_gauge!(LAG_RECORDS, "Records that the receiving site has not committed yet.");
     describe_gauge!(
         LAG_SECONDS,

@@ -66,7 +66,17 @@ impl Jobs {
             engine: Arc::clone(&self.engine),
         };
         let supervised = runner::supervise(job, host, Arc::clone(&self.board));
-        self.tasks.spawn(Kind::Job, J::NAME, Box::pin(supervised));
+        let engine = Arc::clone(&self.engine);
+        let board = Arc::clone(&self.board);
+        let running = async move {
+            // A round that is under way would keep trying until its deadline.
+            tokio::select! {
+                () = supervised => {}
+                () = retirement(&engine), if J::CALLS_PEERS => board.remove(J::NAME),
+            }
+            std::future::pending::<()>().await;
+        };
+        self.tasks.spawn(Kind::Job, J::NAME, Box::pin(running));
     }
 
     /// For work on a blocking thread, which does not end when its job is dropped.
@@ -77,6 +87,15 @@ impl Jobs {
     /// Drops every job at its next await. False if one has not reached it in time.
     pub(crate) async fn stop(self, time_max: Duration) -> bool {
         self.tasks.finish(time_max).await
+    }
+}
+
+/// Completes once this node knows that it was decommissioned.
+async fn retirement(engine: &Engine) {
+    let mut changes = engine.placement.watch();
+    while !crate::status::is_gone(engine) {
+        // The engine has the sender, so this cannot fail.
+        let _ = changes.changed().await;
     }
 }
 
@@ -98,10 +117,6 @@ impl runner::Host for NodeHost {
         };
         let led = handles.iter().filter(|handle| handle.leads());
         led.map(ShardHandle::shard).collect()
-    }
-
-    fn is_retired(&self) -> bool {
-        crate::status::is_gone(&self.engine)
     }
 
     fn wall(&self) -> Millis {

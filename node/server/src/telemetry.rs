@@ -17,6 +17,22 @@ const COUNTERS: &[(&str, &str)] = &[
         "waggle_embedding_tokens_total",
         "Tokens that this node's encoder has embedded.",
     ),
+    (
+        "waggle_decompression_rejected_total",
+        "Transcripts over the size cap, by surface and reason.",
+    ),
+    (
+        "waggle_node_redaction_matches_total",
+        "Matches of redaction rules, by action.",
+    ),
+    (
+        "waggle_transcript_sweep_errors_total",
+        "Sweeps of transcripts that failed.",
+    ),
+    (
+        "waggle_transcript_sweep_rows_total",
+        "Turns that sweeps changed, by action.",
+    ),
     ("waggle_storage_rows_read_total", "Point reads, seeks and scanned rows."),
     (
         "waggle_follower_reads_total",
@@ -62,11 +78,11 @@ const GAUGES: &[(&str, &str)] = &[
     ),
     (
         "waggle_backup_archived_until_timestamp_seconds",
-        "The last moment that continuous backup can restore; 0 if it is not in use.",
+        "The last moment that continuous backup can restore, or its start until then; 0 if it is not in use.",
     ),
     (
         "waggle_backup_last_drill_timestamp_seconds",
-        "When a restore drill last succeeded.",
+        "When a restore drill last succeeded; absent until one has.",
     ),
     (
         "waggle_backup_last_size_bytes",
@@ -80,7 +96,10 @@ const GAUGES: &[(&str, &str)] = &[
         "waggle_cluster_created_timestamp_seconds",
         "When the cluster was created or restored.",
     ),
-    ("waggle_embedding_awaited", "Stored texts that have no embedding yet."),
+    (
+        "waggle_embedding_awaited",
+        "Stored texts without an embedding, which only keywords find.",
+    ),
     ("waggle_embedding_queue_length", "Texts queued for the encoder."),
     ("waggle_index_tenants", "Tenants with a loaded recall index."),
     (
@@ -111,16 +130,16 @@ const GAUGES: &[(&str, &str)] = &[
     ("waggle_memories", "Memories in the shards that this node leads."),
     (
         "waggle_tenants",
-        "Tenants with data in the shards that this node leads.",
+        "Tenants with a memory or a turn in the shards that this node leads.",
     ),
     ("waggle_replication_factor", "Replicas that each shard should have."),
     (
         "waggle_shard_replicas_healthy",
-        "Reachable, caught-up replicas, as seen by the leader.",
+        "Reachable, caught-up replicas, as seen by the leader, also while dormant.",
     ),
     (
         "waggle_shard_size_bytes",
-        "Approximate size of a data shard's rows, as seen by the leader.",
+        "Approximate size of a data shard on its leader, up to a minute old; 0 on a former leader.",
     ),
     ("waggle_shard_unavailable", "Local shards without a leader."),
     (
@@ -135,7 +154,7 @@ const GAUGES: &[(&str, &str)] = &[
     ("waggle_storage_capacity_bytes", "Size of the data file system."),
     (
         "waggle_storage_log_writing_seconds",
-        "Age of the log write in progress.",
+        "Age of the log write in progress. Several seconds mean a stall.",
     ),
     ("waggle_storage_read_only", "1 if the disk reserve is reached."),
     ("waggle_storage_writes_stopped", "1 during a RocksDB write stall."),

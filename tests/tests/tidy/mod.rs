@@ -9,6 +9,7 @@ mod layers;
 mod licences;
 mod links;
 mod lints;
+mod metric_tables;
 mod repository;
 mod tags;
 mod turns;

@@ -150,7 +150,11 @@ export function DeletePage({ page, onClose, onDeleted }: { page: Page; onClose: 
         const { batch } = await removePage(page);
         onClose();
         onDeleted?.();
-        changed(`Deleted ${page.path}.`, batch ? () => restoreBatch(batch) : undefined);
+        const undo = async () => {
+            if (batch) await restoreBatch(batch);
+            changed(`Restored ${page.path}.`);
+        };
+        changed(`Deleted ${page.path}.`, batch ? undo : undefined);
     };
     return (
         <FormDialog title="Delete this document?" submit="Delete it" danger onSubmit={remove} onClose={onClose}>

@@ -75,6 +75,7 @@ export function EditMemory({ memory, onClose }: { memory: FullMemory; onClose: (
             if (saved.content !== draft.content.trim() && saved.content !== draft.content)
                 throw new Error("Somebody has changed it again. Its history has all versions.");
             await revert(saved, base);
+            changed("The earlier wording is back.");
         };
         changed(changes.length ? "Memory saved." : "Nothing changed.", isReworded ? undo : undefined);
     };

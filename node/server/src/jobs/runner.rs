@@ -89,7 +89,6 @@ impl Round {
 /// What the runner needs of a node.
 pub(super) trait Host: Send {
     fn led(&self, scope: Scope) -> Vec<ShardId>;
-    fn is_retired(&self) -> bool;
     fn wall(&self) -> Millis;
     fn trusted_time(&mut self) -> Option<Millis>;
 }
@@ -131,6 +130,10 @@ impl Board {
         shown.collect()
     }
 
+    pub(super) fn remove(&self, name: &'static str) {
+        self.0.lock().remove(name);
+    }
+
     /// A job may take or pause for longer than a gauge lasts, so it does not set its own.
     pub(super) fn set_gauges(&self) {
         for (name, (status, succeeded_at)) in &*self.0.lock() {
@@ -163,10 +166,6 @@ pub(super) async fn supervise<J: Job>(mut job: J, mut host: impl Host, board: Ar
     board.0.lock().entry(J::NAME).or_default();
     let mut pause = if J::WAITS_AT_START { J::INTERVAL } else { Duration::ZERO };
     loop {
-        if J::CALLS_PEERS && host.is_retired() {
-            board.0.lock().remove(J::NAME);
-            return std::future::pending().await;
-        }
         let attempt = async {
             tokio::select! {
                 () = job.woken() => {}
@@ -228,10 +227,6 @@ mod tests {
     impl Host for Leader {
         fn led(&self, scope: Scope) -> Vec<ShardId> {
             Vec::from_iter((scope == Scope::DataLeaders).then_some(ShardId(7)))
-        }
-
-        fn is_retired(&self) -> bool {
-            false
         }
 
         fn wall(&self) -> Millis {
