@@ -207,3 +207,17 @@ async fn corrections_follow_their_sections_into_a_new_page_and_back() -> Result<
     }
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_project_has_nothing_to_take_over_until_it_has_pages_without_a_source() -> Result<()> {
+    let office = Office::start().await?;
+    let route = "/api/sources/pages?project=handbook&source=wiki&folder=wiki";
+    assert_eq!(office.cara.get(route).await?["nothing_to_take_over"], true);
+
+    office.write("wiki/days.md", "We have 25 days.")?;
+    let unnamed = office.waggle(&office.cara, "import --documents --project handbook wiki")?;
+    let (code, _, errors) = attempt(unnamed).await?;
+    ensure!(code == 0, "{errors}");
+    assert_ne!(office.cara.get(route).await?["nothing_to_take_over"], true);
+    Ok(())
+}

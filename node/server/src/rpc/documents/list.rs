@@ -45,6 +45,11 @@ pub(in crate::rpc) async fn handle(
                 }
                 reply
             }
+            // A first import makes its project. Without this answer, each of its requests would survey what the earlier ones stored.
+            (None, None) if request.lists_pages && !is_end_user => ListSourcesReply {
+                has_nothing_to_take_over: source.is_named() && !source.folder.is_empty(),
+                ..ListSourcesReply::default()
+            },
             _ => sources_of(rows, &keys),
         })
     })
