@@ -1,4 +1,4 @@
-"""Runs the commands of docs/operate/dashboards.md, on other ports."""
+"""Runs the commands of the trial in docs/operate/monitoring.md, on other ports."""
 
 import re
 
@@ -7,7 +7,7 @@ from support import DEPLOY, ROOT, WAGGLE, Case, clean_environment, free_address,
 
 class Guide(Case):
     def test_prometheus_scrapes_the_server_and_has_the_alerts(self) -> None:
-        page = (ROOT / "docs/operate/dashboards.md").read_text()
+        page = (ROOT / "docs/operate/monitoring.md").read_text().split("## Scraping")[0]
         steps = "".join(re.findall(r"```sh\n(.*?)```", page, re.DOTALL)) + "curl -fsS http://127.0.0.1:7721/api/v1/rules"
         for address in set(re.findall(r"127\.0\.0\.1:\d+", steps)):
             steps = steps.replace(address, free_address())

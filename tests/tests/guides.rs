@@ -2,13 +2,25 @@
 
 mod first_day;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use waggle_tests::workspace;
 
 use crate::deploying_page::{pasted, run};
 
+/// The page for agents, cut before each of the headings.
+fn parts(headings: &[&str]) -> Result<Vec<String>> {
+    let mut rest = std::fs::read_to_string(workspace::root().join("docs/guide/shared-projects.md"))?;
+    let mut parts = Vec::new();
+    for heading in headings {
+        let start = rest.find(heading).with_context(|| format!("no heading {heading}"))?;
+        parts.push(rest.drain(..start).collect());
+    }
+    parts.push(rest);
+    Ok(parts)
+}
+
 fn ends_with_a_line_that_has(page: &str, wanted: &str) -> Result<()> {
-    let steps = pasted(&std::fs::read_to_string(workspace::root().join(page))?);
+    let steps = pasted(page);
     let output = run(&format!("exec 2>&1\n{steps}"))?;
     ensure!(
         output.trim().lines().last().is_some_and(|line| line.contains(wanted)),
@@ -19,10 +31,12 @@ fn ends_with_a_line_that_has(page: &str, wanted: &str) -> Result<()> {
 
 #[test]
 fn an_agent_with_only_the_url_finds_the_handbook() -> Result<()> {
-    ends_with_a_line_that_has("docs/guide/shared-projects.md", "before ten")
+    let parts = parts(&["## Memory for coding agents"])?;
+    ends_with_a_line_that_has(&parts[0], "before ten")
 }
 
 #[test]
 fn a_coding_agent_starts_with_the_rule() -> Result<()> {
-    ends_with_a_line_that_has("docs/guide/coding-teams.md", "fathoms")
+    let parts = parts(&["## Name the shared projects", "## Memory for coding agents"])?;
+    ends_with_a_line_that_has(&format!("{}{}", parts[0], parts[2]), "fathoms")
 }

@@ -1,15 +1,21 @@
 //! Runs the `sh` blocks of the federation guide as they are written.
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use waggle_tests::workspace;
 
 use crate::deploying_page::{pasted, run};
 
+/// The part on a second office, and the rest.
+fn parts() -> Result<(String, String)> {
+    let page = std::fs::read_to_string(workspace::root().join("docs/operate/federation.md"))?;
+    let (office, rest) = page.split_once("## Join two sites").context("no such heading")?;
+    Ok((office.to_owned(), rest.to_owned()))
+}
+
 #[test]
 fn the_guide_works_as_it_is_written() -> Result<()> {
-    let output = run(&pasted(&std::fs::read_to_string(
-        workspace::root().join("docs/operate/federation.md"),
-    )?))?;
+    let (_, page) = parts()?;
+    let output = run(&pasted(&page))?;
     assert!(
         output
             .lines()
@@ -30,7 +36,7 @@ fn the_guide_works_as_it_is_written() -> Result<()> {
 
 #[test]
 fn two_single_servers_join_by_the_guide() -> Result<()> {
-    let page = std::fs::read_to_string(workspace::root().join("docs/operate/second-office.md"))?;
+    let (page, _) = parts()?;
     let mut steps = String::new();
     for (number, block) in pasted(&page).split("# In ").enumerate().skip(1) {
         steps += &format!("cat > {number}.sh <<'END'\n# {block}END\n");
