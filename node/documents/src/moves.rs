@@ -63,7 +63,7 @@ impl Import<'_> {
     ///
     /// A section is adopted only if this file has all of its imported units, unchanged and in their order. So if the file's author has
     /// moved and also changed a section, it counts as new text here. Its old page then trashes the section or revises it with other text,
-    /// and reports that the correction ended. If the old page's file is missing, the whole page goes to the trash without that notice.
+    /// and reports that the correction ended. If the old page's file is missing, the whole page goes to the trash, and the client warns.
     pub(crate) fn follow_moved_sections(&self, page: u64, matching: &mut Matching<'_>, report: &mut PageReport) {
         let own = BTreeSet::from_iter(matching.stored.iter().map(|stored| stored.id));
         let erased = self

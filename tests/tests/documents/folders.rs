@@ -209,6 +209,27 @@ async fn corrections_follow_their_sections_into_a_new_page_and_back() -> Result<
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_report_names_a_missing_page_that_had_corrections() -> Result<()> {
+    let office = Office::start().await?;
+    for name in ["days", "pets", "lunch", "desks"] {
+        office.write(&format!("wiki/{name}.md"), format!("About {name}."))?;
+    }
+    office.import("wiki").await?;
+    let edit = json!({"node_id": office.id_of("pets").await?, "content": "No dogs."});
+    office.ben.tool("update_node", edit).await?;
+    office.write("export/days.md", "About days. Also about pets, in other words.")?;
+    office.write("export/desks.md", "About desks.")?;
+    for words in ["--dry-run export", "export"] {
+        let report = office.import(words).await?;
+        assert_eq!(report["removed_pages"], json!(["lunch.md", "pets.md"]));
+        let warnings = report["warnings"].to_string();
+        assert!(warnings.contains("pets.md: correction_ended"), "{report}");
+        assert!(!warnings.contains("lunch.md"), "{report}");
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_project_has_nothing_to_take_over_until_it_has_pages_without_a_source() -> Result<()> {
     let office = Office::start().await?;
     let route = "/api/sources/pages?project=handbook&source=wiki&folder=wiki";

@@ -103,6 +103,11 @@ pub(super) fn import(
         progress.step("moving missing pages to the trash", None);
         sources.remove(&Vec::from_iter(missing.pages.keys().cloned()), &mut tally.batch)?;
     }
+    for key in &stored.corrected {
+        if let Some((path, _)) = missing.pages.get(key) {
+            tally.add_removed_correction(path);
+        }
+    }
     tally.add_removed(missing.pages.into_values());
     if !chosen.notes.is_empty() {
         tally.add_vault(&send_vault(&vault::upload_of_documents(&chosen.notes)?)?);

@@ -176,6 +176,14 @@ impl Tally {
         self.removed.sort();
     }
 
+    /// The leader reports the corrections that end in the pages that it is sent, and a missing page is none of those.
+    pub(super) fn add_removed_correction(&mut self, path: &str) {
+        self.warnings.push(format!(
+            "{path}: correction_ended: this page goes to the trash with its corrections and pins; \
+             only those follow whose section another page has unchanged"
+        ));
+    }
+
     pub(super) fn add_vault(&mut self, report: &Value) {
         for name in COUNTS.into_iter().chain(["conflict_count"]) {
             self.add(name, report[name].as_u64().unwrap_or(0));
