@@ -100,30 +100,31 @@ async fn an_erased_section_stays_out_of_a_renamed_page_and_of_other_imports() ->
     let rest = "# Day\nAsk the desk. It opens at nine. It closes at five.\n";
     office.write(
         "wiki/help.md",
-        format!("# Night\nThe code is 4711. Use it twice.\n{rest}"),
+        format!("# Night\nThe code is zq4711. Use it twice.\n{rest}"),
     )?;
     office.import("wiki").await?;
     office
-        .erase(&format!("--memory {}", office.id_of("4711").await?), "")
+        .erase(&format!("--memory {}", office.id_of("zq4711").await?), "")
         .await?;
 
     std::fs::remove_file(office.path("wiki/help.md"))?;
     office.write(
         "wiki/desk.md",
-        format!("# Night\nThe code is 4711. Use it once.\n{rest}"),
+        format!("# Night\nThe code is zq4711. Use it once.\n{rest}"),
     )?;
     let others = ["--documents --source other", "--documents", "--dry-run"];
     let others = others.map(|words| format!("import {words} --project handbook"));
     for words in [IMPORT, IMPORT, &others[0], &others[1]] {
         let (code, report, errors) = attempt(office.waggle(&office.cara, &format!("{words} wiki"))?).await?;
         assert_eq!(code, 0, "{report} {errors}");
-        assert!(!office.everything().await?.contains("4711"), "{words}");
+        let stored = office.everything().await?;
+        assert!(!stored.contains("zq4711"), "{words}: {stored}");
     }
     // Nobody knows which sentence was meant, so the changed one waits for an administrator.
     assert!(office.id_of("Use it once").await.is_err());
     office.import_as(&office.ben, "--release desk.md --yes wiki").await?;
     office.id_of("Use it once").await?;
-    assert!(!office.everything().await?.contains("4711"));
+    assert!(!office.everything().await?.contains("zq4711"));
 
     // Without `--documents`, the file would be stored whole.
     office.write("copy/desk.md", std::fs::read(office.path("wiki/desk.md"))?)?;
@@ -200,12 +201,15 @@ async fn a_conflict_quotes_nothing_to_a_key_that_only_writes() -> Result<()> {
     let page = |text: &str| json!({"project": "handbook", "folder": "wiki", "files": [{"path": "a.md", "text": text}]});
     office
         .cara
-        .call("POST /api/sources/import", page("The code is 4711."))
+        .call("POST /api/sources/import", page("The code is zq4711."))
         .await?;
     let mut outdated = page("");
     outdated["modified_at"] = json!("2020-01-01");
     let report = writer.call("POST /api/sources/import", outdated).await?.to_string();
-    assert!(report.contains("both_changed") && !report.contains("4711"), "{report}");
+    assert!(
+        report.contains("both_changed") && !report.contains("zq4711"),
+        "{report}"
+    );
     Ok(())
 }
 
