@@ -22,6 +22,7 @@ class Files(Case):
             self.assertIn(f"alertname: {name}\n", tests.read_text())
             self.assertIn(f"## {name}\n", runbook)
             self.assertTrue(rule["annotations"]["runbook_url"].endswith(f"/alerts.md#{name.lower()}"))
+            self.assertEqual(rule["labels"]["severity"] == "page", f"`{name}`" in runbook.split("\n## ")[0], name)
 
     def test_dashboards_are_up_to_date_and_use_documented_metrics(self) -> None:
         run(sys.executable, DEPLOY / "grafana/generate.py", self.dir)

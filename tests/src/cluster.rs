@@ -31,6 +31,8 @@ pub struct Cluster {
     pub gateways: Vec<String>,
     nodes: HashMap<u64, Node>,
     data: PathBuf,
+    /// What a process runs when it is started again.
+    binary: PathBuf,
     settings: Vec<(&'static str, &'static str)>,
     again: HashMap<u64, Server>,
     gateways_again: HashMap<u64, Server>,
@@ -86,6 +88,7 @@ impl Cluster {
             gateways,
             nodes,
             data: data.to_owned(),
+            binary: workspace::binary()?,
             settings: settings.to_vec(),
             again: HashMap::new(),
             gateways_again: HashMap::new(),
@@ -256,13 +259,18 @@ impl Cluster {
         self.claims.insert(id, highest);
     }
 
+    /// The binary of all that is started from now on.
+    pub fn use_binary(&mut self, binary: &Path) {
+        binary.clone_into(&mut self.binary);
+    }
+
     /// A setting in the environment of all that is started from now on.
     pub fn set(&mut self, name: &'static str, value: &'static str) {
         self.settings.push((name, value));
     }
 
     fn command(&self, id: u64) -> Result<Command> {
-        let mut command = Command::new(workspace::binary()?);
+        let mut command = Command::new(&self.binary);
         command.arg("node").arg("--config").arg(&self.node(id)?.config);
         command.envs(self.settings.iter().copied());
         if let Some(highest) = self.claims.get(&id) {
@@ -283,7 +291,7 @@ impl Cluster {
 
     /// Starts it again with its own configuration.
     pub fn start_gateway(&mut self, number: u64) -> Result<()> {
-        let mut command = Command::new(workspace::binary()?);
+        let mut command = Command::new(&self.binary);
         command
             .args(["gateway", "--stop-with-stdin", "--config"])
             .arg(self.data.join(format!("config/gateway-{number}.toml")))

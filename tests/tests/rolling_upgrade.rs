@@ -9,7 +9,7 @@ use waggle_domain::base::format::FormatRange;
 use waggle_tests::balancer::Balancer;
 use waggle_tests::busy::{Writers, nothing_is_lost};
 use waggle_tests::cluster::Cluster;
-use waggle_tests::server::Dev;
+use waggle_tests::server::{self, Dev};
 use waggle_tests::site::{Site, eventually};
 
 use waggle_tests::company::{Caller, Company, MARK, RESTRICTED};
@@ -83,6 +83,77 @@ async fn no_call_fails_and_replicas_stay_equal() -> Result<()> {
     cluster.stop()
 }
 
+async fn restart_nodes(cluster: &mut Cluster) -> Result<()> {
+    for node in 1..=3 {
+        cluster.stop_node(node)?;
+        cluster.start_node(node)?;
+        cluster.whole().await?;
+    }
+    Ok(())
+}
+
+async fn restart_gateway(cluster: &mut Cluster) -> Result<()> {
+    cluster.stop_gateway(1)?;
+    cluster.start_gateway(1)?;
+    cluster.gateway_is_ready(1).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unfinished_upgrade_rolls_back_with_what_was_done_meanwhile() -> Result<()> {
+    let released = PathBuf::from(std::env::var_os("WAGGLE_OLD_BIN").context("run `make test-upgrade`")?);
+    let current = server::binary()?;
+    let folder = tempfile::tempdir()?;
+    let data = folder.path().join("data");
+    let dev = Dev::start_binary(&released, &data, &["--nodes", "3", "--shards", "1"], &[])?;
+    let mut cluster = Cluster::of(dev, &data, &[])?;
+    restart_nodes(&mut cluster).await?;
+    restart_gateway(&mut cluster).await?;
+
+    let company = Company::start(&cluster.dev).await?;
+    let (hana, ben) = (&company.hana, &company.colleague);
+    let run = |arguments: &str| {
+        let mut command = server::isolated(&current, folder.path());
+        command.args(arguments.split(' ')).current_dir(folder.path());
+        command.env("WAGGLE_URL", &hana.urls[0]).env("WAGGLE_KEY", &hana.key);
+        command.env("WAGGLE_ADMIN_URL", &hana.urls[1]);
+        let output = command.output()?;
+        ensure!(output.status.success(), "{arguments}: {output:?}");
+        Ok(())
+    };
+    let import = "import --documents --source wiki --project sales wiki";
+    let page = "# Travel\n\nTrains are second class.\n\n# Safe\n\nThe safe opens with zq4711.\n";
+    std::fs::create_dir(folder.path().join("wiki"))?;
+    std::fs::write(folder.path().join("wiki/office.md"), page)?;
+    run(import)?;
+    run("erase --pattern zq4711")?;
+    edit(hana, json!({"action": "rename", "name": "hr", "new_name": "staff"})).await?;
+    hana.store("staff", "The welders get a raise").await?;
+    let check = async |cluster: &Cluster, stage: &str| {
+        ben.store("sales", &format!("The cluster was {stage} on Monday"))
+            .await?;
+        ensure!(ben.finds("trains", "second class").await?, "{stage}");
+        ensure!(hana.finds("welders", "get a raise").await?, "{stage}");
+        ensure!(!ben.finds("welders", "get a raise").await?, "{stage}");
+        ensure!(!hana.finds("safe opens", "zq4711").await?, "{stage}");
+        eventually(async || cluster.replicas_are_equal().await).await
+    };
+    check(&cluster, "upgraded").await?;
+
+    cluster.use_binary(&released);
+    restart_gateway(&mut cluster).await?;
+    restart_nodes(&mut cluster).await?;
+    check(&cluster, "rolled back").await?;
+
+    cluster.use_binary(&current);
+    restart_nodes(&mut cluster).await?;
+    restart_gateway(&mut cluster).await?;
+    eventually(async || cluster.post("/api/admin/cluster/finalize-upgrade", &json!({})).await).await?;
+    run(import)?;
+    check(&cluster, "finalized").await?;
+    ensure!(ben.finds("Monday", "was rolled back").await?);
+    cluster.stop()
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_released_gateway_keeps_a_renamed_and_finished_project_restricted() -> Result<()> {
     let released = PathBuf::from(std::env::var_os("WAGGLE_OLD_BIN").context("run `make test-upgrade`")?);
@@ -95,14 +166,8 @@ async fn a_released_gateway_keeps_a_renamed_and_finished_project_restricted() ->
         &[],
     )?;
     let mut cluster = Cluster::of(dev, &data, &[])?;
-    for node in 1..=3 {
-        cluster.stop_node(node)?;
-        cluster.start_node(node)?;
-        cluster.whole().await?;
-    }
-    cluster.stop_gateway(1)?;
-    cluster.start_gateway(1)?;
-    cluster.gateway_is_ready(1).await?;
+    restart_nodes(&mut cluster).await?;
+    restart_gateway(&mut cluster).await?;
     eventually(async || cluster.post("/api/admin/cluster/finalize-upgrade", &json!({})).await).await?;
 
     let company = Company::start(&cluster.dev).await?;
@@ -111,6 +176,7 @@ async fn a_released_gateway_keeps_a_renamed_and_finished_project_restricted() ->
         cluster.gateways[1]
             .trim_end_matches("/mcp")
             .clone_into(&mut caller.urls[0]);
+        caller.unknown_arguments = &["in", "by", "since"];
         caller
     };
     let [member, outsider] = [&company.hana, &company.colleague].map(behind_old);
@@ -155,14 +221,8 @@ async fn a_released_site_and_this_one_exchange_data_before_and_after_finalizing(
     a.join(&b, None).await?;
     a.run("share b *").await?;
     b.run("share a *").await?;
-    for node in 1..=3 {
-        cluster.stop_node(node)?;
-        cluster.start_node(node)?;
-        cluster.whole().await?;
-    }
-    cluster.stop_gateway(1)?;
-    cluster.start_gateway(1)?;
-    cluster.gateway_is_ready(1).await?;
+    restart_nodes(&mut cluster).await?;
+    restart_gateway(&mut cluster).await?;
     for stage in ["upgraded", "finalized"] {
         for (from, to, name) in [(&a, &b, "old"), (&b, &a, "new")] {
             let id = from.store("p", &format!("The {name} site was {stage} first")).await?;
