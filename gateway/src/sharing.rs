@@ -8,6 +8,7 @@ use moka::sync::Cache;
 use serde::{Deserialize, Serialize};
 use waggle_config::limits::KEYS_CACHED_MAX;
 use waggle_domain::base::id::TenantId;
+use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::people::PersonKind;
 use waggle_domain::governance::members::{Access, Entry};
@@ -25,6 +26,8 @@ const FRESH: Duration = Duration::from_secs(3);
 const REFRESH_TIME_MAX: Duration = Duration::from_secs(1);
 /// How long a stored end user's spelling is trusted.
 const SPELLING_KEPT: Duration = Duration::from_secs(60);
+/// How long writes to a name that is not listed go on without a fresh look at the list.
+const UNLISTED_KEPT: Duration = Duration::from_secs(60);
 /// Absences of one person that are kept, and for how long.
 const ABSENCES_MAX: usize = 32;
 const ABSENCE_KEPT: i64 = 3_650 * Millis::DAY;
@@ -58,6 +61,11 @@ impl Sharing {
         self.projects.access(project)
     }
 
+    fn lists(&self, project: &str) -> bool {
+        let list = self.projects.list();
+        list.admits(list.resolve(project))
+    }
+
     /// The names of the restricted projects, which are no secret.
     pub(crate) fn restricted(&self) -> Vec<String> {
         let entries = self.projects.entries().iter().map(|(_, entry)| entry);
@@ -74,6 +82,8 @@ impl Sharing {
 
 pub(crate) struct SharingCache {
     tenants: Cache<TenantId, (Duration, Arc<Sharing>)>,
+    /// The keys of names that were lately written to, and that a fresh list lacked.
+    unlisted: Cache<(TenantId, String), ()>,
     /// The stored spelling of an end user's ID, by the key of their project.
     pub(crate) end_users: Cache<(TenantId, String), String>,
 }
@@ -82,6 +92,10 @@ impl SharingCache {
     pub(crate) fn new() -> Self {
         Self {
             tenants: Cache::new(KEYS_CACHED_MAX as u64),
+            unlisted: Cache::builder()
+                .max_capacity(KEYS_CACHED_MAX as u64)
+                .time_to_live(UNLISTED_KEPT)
+                .build(),
             end_users: Cache::builder()
                 .max_capacity(KEYS_CACHED_MAX as u64)
                 .time_to_live(SPELLING_KEPT)
@@ -101,13 +115,32 @@ impl SharingCache {
             Some((_, known)) => {
                 // Other calls go on with what is known.
                 self.tenants.insert(tenant.clone(), (now, Arc::clone(&known)));
-                let fetched = tokio::time::timeout(REFRESH_TIME_MAX, Box::pin(fetch(app, tenant, &known))).await;
-                fetched.ok().and_then(Result::ok).unwrap_or(known)
+                refreshed(app, tenant, known).await
             }
             None => Box::pin(fetch(app, tenant, &Sharing::default())).await?,
         };
         self.tenants.insert(tenant.clone(), (now, Arc::clone(&sharing)));
         Ok(sharing)
+    }
+
+    /// A project may just have got its name at another gateway or at the main office. A write to it would then become personal for
+    /// good, so a name that the known list lacks is first looked up again.
+    pub(crate) async fn for_write(&self, app: &App, tenant: &TenantId, project: &str) -> Result<Arc<Sharing>, Fault> {
+        let known = self.of(app, tenant).await?;
+        if known.lists(project) {
+            return Ok(known);
+        }
+        let name = (tenant.clone(), name_key(project));
+        if self.unlisted.contains_key(&name) {
+            return Ok(known);
+        }
+        let fresh = refreshed(app, tenant, known).await;
+        if fresh.lists(project) {
+            self.tenants.insert(name.0, (app.clock.monotonic(), Arc::clone(&fresh)));
+        } else {
+            self.unlisted.insert(name, ());
+        }
+        Ok(fresh)
     }
 
     /// For what only adorns a reply, and must not hold it up while the meta shard does not respond.
@@ -155,6 +188,12 @@ pub(crate) fn projects_in(found: &wire::Sharing) -> Result<Projects, Fault> {
         &list,
         found.projects.iter().cloned().map(Entry::from).collect(),
     ))
+}
+
+/// Gives back what is known if the meta shard does not respond in time.
+async fn refreshed(app: &App, tenant: &TenantId, known: Arc<Sharing>) -> Arc<Sharing> {
+    let fetched = tokio::time::timeout(REFRESH_TIME_MAX, Box::pin(fetch(app, tenant, &known))).await;
+    fetched.ok().and_then(Result::ok).unwrap_or(known)
 }
 
 async fn fetch(app: &App, tenant: &TenantId, known: &Sharing) -> Result<Arc<Sharing>, Fault> {

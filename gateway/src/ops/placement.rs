@@ -67,7 +67,12 @@ pub(super) async fn place(
     {
         return Ok(unchanged(project));
     }
-    let sharing = app.sharing.of(app, &caller.tenant).await?;
+    let stores = matches!(purpose, ProjectUse::Stores | ProjectUse::Imports);
+    let sharing = if stores && !is_end_user(&key) {
+        app.sharing.for_write(app, &caller.tenant, &project).await?
+    } else {
+        app.sharing.of(app, &caller.tenant).await?
+    };
     if is_end_user(&key) {
         let warning = other_case(app, caller, purpose, &project).await?;
         if let Some(what) = warning.as_ref().filter(|_| sharing.refuses_other_case) {
@@ -111,7 +116,6 @@ pub(super) async fn place(
     {
         return Ok(personal_project(person, &resolved).into());
     }
-    let stores = matches!(purpose, ProjectUse::Stores | ProjectUse::Imports);
     // A key's rules may name a project that has joined another since. The key goes on with that part, and gains no other.
     let right = if stores { Right::Write } else { Right::Read };
     if let Some(rules) = caller.permissions.as_ref().filter(|_| own.is_none())
