@@ -32,8 +32,27 @@ pub(crate) struct Watch {
     /// Empty if the call gave none.
     pub(crate) quote: Arc<str>,
     pub(crate) has_found_request: bool,
-    /// A fingerprint of the one exchange that the quote has hidden whole, by which a retry of that exchange is known.
-    pub(crate) whole_exchange: Option<u64>,
+    pub(crate) whole_exchanges: WholeExchanges,
+}
+
+/// The fingerprints of the exchanges that a quote has hidden whole, by which their retries are known.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct WholeExchanges {
+    /// Its user said the quote's very words.
+    exact: Option<u64>,
+    near: Option<u64>,
+}
+
+impl WholeExchanges {
+    /// Returns whether this exchange may be one of them, and notes it. Two requests may differ in one word. The first to arrive then
+    /// repeats both quotes, and must leave room for the other.
+    pub(crate) fn admit(&mut self, fingerprint: u64, is_exact: bool) -> bool {
+        if self.exact.is_none() {
+            let place = if is_exact { &mut self.exact } else { &mut self.near };
+            place.get_or_insert(fingerprint);
+        }
+        [self.exact, self.near].contains(&Some(fingerprint))
+    }
 }
 
 impl Watch {
@@ -85,7 +104,9 @@ impl RecentWatches {
             .and_then(|own| own.iter_mut().find(|kept| kept.is(watch)))
         {
             kept.has_found_request |= watch.has_found_request;
-            kept.whole_exchange = kept.whole_exchange.or(watch.whole_exchange);
+            let (own, found) = (&mut kept.whole_exchanges, watch.whole_exchanges);
+            own.exact = own.exact.or(found.exact);
+            own.near = own.near.or(found.near);
         }
     }
 
@@ -129,7 +150,7 @@ mod tests {
             statements: Arc::new([(MemoryId::from_bytes([1; 16]), "It is due.".to_owned())]),
             quote: "Forget it.".into(),
             has_found_request: false,
-            whole_exchange: None,
+            whole_exchanges: WholeExchanges::default(),
         }
     }
 

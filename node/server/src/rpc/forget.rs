@@ -26,7 +26,7 @@ use waggle_recall::turns;
 
 use super::lines;
 use crate::call::{Call, ReadAccess};
-use crate::engine::watches::Watch;
+use crate::engine::watches::{Watch, WholeExchanges};
 use crate::error::CallError;
 use crate::guards::access::WriteAccess;
 pub(super) use arrivals::{Screened, after_chat, after_episode, before_chat, before_episodes, is_watched};
@@ -148,7 +148,7 @@ async fn watch_for(
         statements: watched.into(),
         quote: quote.into(),
         has_found_request: false,
-        whole_exchange: None,
+        whole_exchanges: WholeExchanges::default(),
     })
 }
 
@@ -165,7 +165,7 @@ async fn forget_in_exchanges(call: &Call, plan: &mut Plan, watch: Watch) -> Resu
         rules.hide_in(call, plan, &recorded.exchange, timing).await;
     }
     // A user who had to ask twice has an earlier exchange and one that is still to come, and both are hidden whole.
-    rules.watch.whole_exchange = None;
+    rules.watch.whole_exchanges = WholeExchanges::default();
     call.engine.watches.update(&call.tenant, &rules.watch);
     Ok(())
 }

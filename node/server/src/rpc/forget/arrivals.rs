@@ -19,7 +19,7 @@ use super::plan::{Plan, statements_of};
 use super::rules::{Exchange, Message, Rules, Timing};
 use super::{RECENT, owner, stores_spans};
 use crate::call::{Call, ReadAccess};
-use crate::engine::watches::Watch;
+use crate::engine::watches::{Watch, WholeExchanges};
 use crate::error::CallError;
 use crate::guards::access::WriteAccess;
 use crate::rpc::prompt_links::{SKEW_MAX, period_of};
@@ -298,7 +298,7 @@ fn from_rows(rows: TenantRows<'_>, owner: u64, stored: &forget::Watch) -> Option
         statements: watched.into(),
         quote: "".into(),
         has_found_request: false,
-        whole_exchange: None,
+        whole_exchanges: WholeExchanges::default(),
     })
 }
 

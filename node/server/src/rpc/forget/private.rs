@@ -9,7 +9,7 @@ use super::recorded::own_exchanges;
 use super::rules::{Rules, Timing};
 use super::{RECENT, owner, search_texts, stores_spans};
 use crate::call::{Call, ReadAccess};
-use crate::engine::watches::Watch;
+use crate::engine::watches::{Watch, WholeExchanges};
 use crate::error::CallError;
 use crate::guards::access::WriteAccess;
 
@@ -61,7 +61,7 @@ pub(in crate::rpc) async fn after_note(
         statements: watched.into(),
         quote: request.unwrap_or_default().into(),
         has_found_request: false,
-        whole_exchange: None,
+        whole_exchanges: WholeExchanges::default(),
     });
     // First, because the exchange that asked may arrive during the search.
     call.engine.watches.keep(&call.tenant, rules.watch.clone());
@@ -75,7 +75,7 @@ pub(in crate::rpc) async fn after_note(
     plan.command.watch = Some((owner(call), WatchChange::PrivateNote(note)));
     plan.complete(call, Vec::new()).await?;
     propose_or_hide(call, plan).await?;
-    rules.watch.whole_exchange = None;
+    rules.watch.whole_exchanges = WholeExchanges::default();
     call.engine.watches.update(&call.tenant, &rules.watch);
     Ok(privacy)
 }

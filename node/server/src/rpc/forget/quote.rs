@@ -33,6 +33,12 @@ impl Quote {
         sentences(message).into_iter().any(repeats)
     }
 
+    /// Whether a message has a sentence with just the terms of that one.
+    pub(super) fn is_exactly_in(&self, message: &str) -> bool {
+        let is_same = |range: Range<usize>| Wording::of(&message[range]).terms == self.0[0].terms;
+        sentences(message).into_iter().any(is_same)
+    }
+
     /// The sentences of a text that repeat any of the quote's.
     pub(super) fn repeated_in(&self, text: &str) -> Vec<Range<usize>> {
         let mut ranges = sentences(text);

@@ -165,15 +165,12 @@ impl Rules {
             return false;
         }
         self.watch.has_found_request = true;
-        let fingerprint = exchange.fingerprint();
-        let is_whole = self.watch.whole_exchange.is_none_or(|earlier| earlier == fingerprint)
-            && !exchange.has_work()
-            && exchange.of_user().all(|message| quote.covers(&message.text));
+        let is_exact = exchange.of_user().any(|message| quote.is_exactly_in(&message.text));
+        let is_whole = !exchange.has_work()
+            && exchange.of_user().all(|message| quote.covers(&message.text))
+            && self.watch.whole_exchanges.admit(exchange.fingerprint(), is_exact);
         #[cfg(feature = "planted-bugs")]
         let is_whole = is_whole || waggle_shard::planted::is_on("request-takes-tasks");
-        if is_whole {
-            self.watch.whole_exchange = Some(fingerprint);
-        }
         for message in &exchange.messages {
             if is_whole {
                 plan.hide_own(message, 0..message.text.len(), self.item());
