@@ -29,7 +29,7 @@ impl Import<'_> {
         let report = &mut PageReport::default();
         self.withhold_under_erased_headings(page, &mut matching, report);
         self.add_erased_elsewhere(page, &mut matching);
-        self.follow_moved_sections(0, &mut matching, report);
+        self.follow_moved_sections(page, &mut matching, report);
         self.withhold_erased(&mut matching, report);
         matching.free().len() < units.all.len() || !self.doubtful_units(page, &matching).is_empty()
     }
@@ -106,11 +106,12 @@ impl Import<'_> {
         }
         let units = matching.units;
         let mut marked = matching.free();
-        marked.retain(|unit| {
-            self.are_words_marked(digests::words_in(units.all[*unit].digest))
-                || self.is_marked_by_format_8(units.text(*unit))
-        });
+        marked.retain(|unit| self.is_unit_marked(units, *unit));
         withhold_marked(&marked, matching, report);
+    }
+
+    pub(crate) fn is_unit_marked(&self, units: &Units, unit: usize) -> bool {
+        self.are_words_marked(digests::words_in(units.all[unit].digest)) || self.is_marked_by_format_8(units.text(unit))
     }
 
     /// The erased sections of the project's other sources. If all of a source is erased by name, it went with its importer, which says nothing

@@ -6,6 +6,7 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::removal_flag::RemovalFlag;
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::Erased;
 use waggle_domain::graph::section::{SectionKey, SectionRow};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::vault::documents::units::short_words;
@@ -44,6 +45,8 @@ pub(crate) struct Orphans {
     pub(crate) hashes: BTreeSet<[u8; 16]>,
     /// The hashes of those from an export, by when their memories were stored.
     pub(crate) by_time: BTreeMap<Millis, Vec<[u8; 16]>>,
+    /// The paths of the pages that have a section from such a moment, and so probably had one of these.
+    pub(crate) paths: BTreeSet<String>,
 }
 
 fn version(rows: TenantRows<'_>, project_keys: &[String]) -> Option<Version> {
@@ -90,6 +93,7 @@ impl Guards {
             }
         }
         guards.orphans = Orphans::of(rows, project_keys, &known, searched_at);
+        guards.orphans.find_paths(rows, &known);
         guards
     }
 
@@ -121,6 +125,32 @@ fn lacks_marks(rows: TenantRows<'_>, section: MemoryId) -> bool {
 }
 
 impl Orphans {
+    /// A hash covers the path, so a section that has moved to another page matches only under its old one.
+    pub(crate) fn has_moved(&self, label: &str, content: &str) -> bool {
+        let headings = label
+            .find(" › ")
+            .and_then(|start| label.get(start..))
+            .unwrap_or_default();
+        let body = content.strip_prefix(label).unwrap_or(content);
+        self.paths.iter().any(|path| {
+            let old_label = format!("{path}{headings}");
+            self.hashes
+                .contains(&Erased::hash_of(&old_label, &format!("{old_label}{body}")))
+        })
+    }
+
+    fn find_paths(&mut self, rows: TenantRows<'_>, sections: &BTreeSet<MemoryId>) {
+        if self.by_time.is_empty() {
+            return;
+        }
+        let read = |id: &MemoryId| rows.memory(*id).or_else(|| rows.in_trash(|trash| trash.memory(*id)));
+        for memory in sections.iter().filter_map(read) {
+            if self.by_time.contains_key(&memory.recorded_at) {
+                self.paths.extend(memory.attributes().document().map(str::to_owned));
+            }
+        }
+    }
+
     fn of(rows: TenantRows<'_>, project_keys: &[String], known: &BTreeSet<MemoryId>, searched_at: Millis) -> Self {
         let mut orphans = Self::default();
         let mut after = None;

@@ -166,7 +166,7 @@ impl Import<'_> {
     }
 
     /// Whether the page lacks a unit of a guard that it had at its last import, and that may have had the erased text.
-    fn has_lost_erased_units(&self, stored: &StoredSection, matching: &Matching<'_>) -> bool {
+    pub(crate) fn has_lost_erased_units(&self, stored: &StoredSection, matching: &Matching<'_>) -> bool {
         let Some((_, row)) = stored.row.as_ref().filter(|_| stored.is_guard()) else {
             return false;
         };
@@ -241,7 +241,9 @@ impl Import<'_> {
                     units.heading(run[0]),
                     &units.short_digests(run),
                 );
-                doubtful.extend(run.iter().filter(|_| orphans.ids.contains(&id)));
+                let is_orphan =
+                    orphans.ids.contains(&id) || orphans.has_moved(units.label(run[0]), &units.content(run));
+                doubtful.extend(run.iter().filter(|_| is_orphan));
             }
             // A section that was revised has the ID of its first text, and the hash of its last.
             for rest in (0..gap.len()).map(|start| &gap[start..]) {

@@ -163,7 +163,10 @@ impl<'a> Import<'a> {
         // 2. The other text may have come from another page, or may have been erased.
         if !sections.free().is_empty() {
             self.add_erased_elsewhere(page, &mut sections);
-            self.follow_moved_sections(key, &mut sections, &mut report);
+            self.follow_moved_sections(page, &mut sections, &mut report);
+            if self.has_format_9() {
+                self.follow_headings(page, &mut sections, &mut report);
+            }
             takeover.withhold_removed(self, page, &mut sections);
             self.withhold_erased(&mut sections, &mut report);
             // An earlier import may have stored a section around a withheld sentence. That section matches only now.
@@ -173,6 +176,8 @@ impl<'a> Import<'a> {
         // What cannot be told from erased text waits for a person.
         if self.has_format_9() {
             self.hold(page, &mut sections, &mut report)?;
+            self.guard_marked_units(&mut sections);
+            self.report_departed_guards(&sections, &mut report);
         }
         self.claimed.extend(sections.stored.iter().map(|stored| stored.id));
         if report.held.as_ref().is_some_and(Held::keeps_page) {
@@ -200,10 +205,12 @@ impl<'a> Import<'a> {
     pub(crate) fn stored_sections(&self, source: u64, page: u64) -> Vec<StoredSection> {
         let mut all = Vec::new();
         for (key, row) in self.rows.sections(&self.project, Some(source), Some(page)) {
-            all.extend(
-                StoredSection::of_row(self.rows, key, &row, self.now)
-                    .filter(|stored| !self.claimed.contains(&stored.id)),
-            );
+            // An erased section may have a row in several pages, and guards each.
+            let is_open = |stored: &StoredSection| {
+                !self.claimed.contains(&stored.id)
+                    || (self.has_format_9() && stored.correction == Some(Correction::Erased))
+            };
+            all.extend(StoredSection::of_row(self.rows, key, &row, self.now).filter(is_open));
         }
         // Somebody may have restored a part of the page, or the page's return was interrupted. Such sections do not count as having stayed.
         let is_back = |id| {

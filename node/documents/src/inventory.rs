@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::{MemoryAttributes, Provenance};
@@ -240,15 +241,18 @@ impl Inventory {
     }
 }
 
-/// The pages in which somebody has corrected or pinned a section.
+/// The pages in which somebody has corrected or pinned a section. From format 9, also those with erased or held text.
 pub fn corrected_pages(rows: TenantRows<'_>, source: &Source, now: Millis) -> BTreeSet<u64> {
     let mut pages = BTreeSet::new();
     let copies = copies(rows, source);
+    let follows_guards = rows.format() >= FormatVersion::NINTH;
+    let may_depart =
+        |stored: StoredSection| stored.has_correction_to_keep() || (follows_guards && stored.is_erased_or_held());
     for (key, row) in copies
         .iter()
         .flat_map(|copy| rows.sections(&copy.project_key(), Some(copy.digest()), None))
     {
-        if StoredSection::of_row(rows, key, &row, now).is_some_and(|stored| stored.has_correction_to_keep()) {
+        if StoredSection::of_row(rows, key, &row, now).is_some_and(may_depart) {
             pages.insert(key.page);
         }
     }

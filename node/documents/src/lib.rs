@@ -46,7 +46,8 @@
 //! A request has only a few pages, so the client finds moves with two dry runs. In the first, each page reports the corrected sections
 //! that it would lose ([`PageReport::departed`]). The second offers those to all pages, and a page that has the text reports it
 //! ([`PageReport::arrived`]). The real import then names these sections in [`Import::moved`], and the new page adopts each memory with its ID
-//! and its correction. A section that has moved and also changed counts as new text, so its correction ends (`moves.rs`).
+//! and its correction. A section that has moved and also changed counts as new text, so its correction ends (`moves.rs`). An erased
+//! section is reported in the same way, and then known by its heading (`trail.rs`).
 
 mod erased;
 mod guards;
@@ -59,6 +60,7 @@ mod names;
 mod report;
 mod stored;
 mod takeover;
+mod trail;
 mod writes;
 
 pub use guards::Guards;

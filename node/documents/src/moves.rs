@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use waggle_formats::vault::documents::Page;
 use waggle_formats::vault::documents::units::text_digest;
 
 use crate::import::Import;
@@ -64,7 +65,8 @@ impl Import<'_> {
     /// A section is adopted only if this file has all of its imported units, unchanged and in their order. So if the file's author has
     /// moved and also changed a section, it counts as new text here. Its old page then trashes the section or revises it with other text,
     /// and reports that the correction ended. If the old page's file is missing, the whole page goes to the trash, and the client warns.
-    pub(crate) fn follow_moved_sections(&self, page: u64, matching: &mut Matching<'_>, report: &mut PageReport) {
+    pub(crate) fn follow_moved_sections(&self, page: &Page, matching: &mut Matching<'_>, report: &mut PageReport) {
+        let own_page = self.source.page_of(&page.file);
         let own = BTreeSet::from_iter(matching.stored.iter().map(|stored| stored.id));
         let erased = self
             .guards()
@@ -76,7 +78,7 @@ impl Import<'_> {
             let is_missing = self.missing.contains(&key.page);
             let digests = matching.digests_of(&row.place, &row.digests);
             let is_here = digests.iter().all(|digest| matching.has_alike(*digest));
-            if key.page == page || !is_here || own.contains(&key.memory) {
+            if key.page == own_page || !is_here || own.contains(&key.memory) {
                 continue;
             }
             let Some(stored) = StoredSection::of_row(self.rows, *key, row, self.now) else {
@@ -100,8 +102,15 @@ impl Import<'_> {
             } else if stored.correction == Some(Correction::Erased) {
                 let units = matching.remains_of(&digests);
                 if units.len() == row.place.units.len() && (is_missing || is_distinct(&units)) {
-                    matching.withhold(&units);
-                    report.notices.push(Notice::new(NoticeKind::Withheld, Some(stored.id)));
+                    if self.has_format_9() {
+                        self.copy_guard(page, matching, stored);
+                        matching.match_unchanged();
+                    }
+                    // If it has not matched, the file spells it otherwise.
+                    if units.iter().all(|unit| matching.is_free(*unit)) {
+                        matching.withhold(&units);
+                        report.notices.push(Notice::new(NoticeKind::Withheld, Some(key.memory)));
+                    }
                 }
             } else if is_missing
                 && !stored.is_plain()

@@ -130,14 +130,16 @@ impl StoredSection {
     /// Whether the section must follow its text to another page: it is corrected or pinned, and its page had it at the last import. An
     /// erased section need not move, because it keeps its text out of every page.
     pub(crate) fn has_correction_to_keep(&self) -> bool {
-        !self.is_plain()
-            && !self.is_rewritten()
-            && !matches!(self.correction, Some(Correction::Erased | Correction::Held))
+        !self.is_plain() && !self.is_rewritten() && !self.is_erased_or_held()
+    }
+
+    pub(crate) fn is_erased_or_held(&self) -> bool {
+        matches!(self.correction, Some(Correction::Erased | Correction::Held))
     }
 
     /// Whether its text was erased, or may have been.
     pub(crate) fn is_guard(&self) -> bool {
-        self.is_unsearched || matches!(self.correction, Some(Correction::Erased | Correction::Held))
+        self.is_unsearched || self.is_erased_or_held()
     }
 
     /// Whether the page had the section at its last import, and new text in its place counts as its revision.

@@ -308,3 +308,107 @@ fn new_text_under_any_heading_of_such_a_section_is_held_unless_that_heading_is_s
     assert!(import(&mut shard, "a.md", &longer).contains("settled"));
     assert!(!has(&shard, "Volkov") && has(&shard, "Cats stay"));
 }
+
+/// Imports two pages twice, in both orders, and returns what is held. The second import must write nothing.
+fn import_both(shard: &mut Shard, is_reversed: bool, a: &str, b: &str) -> String {
+    let mut files = Vec::from_iter(
+        [("a.md", a), ("b.md", b)]
+            .into_iter()
+            .filter(|(_, text)| !text.is_empty()),
+    );
+    if is_reversed {
+        files.reverse();
+    }
+    let reports = shard.import(&files);
+    let commands = shard.count;
+    shard.import(&files);
+    assert_eq!(shard.count, commands, "{files:?}");
+    let held = reports.into_iter().filter_map(|report| report.held);
+    held.map(|held| held.text).collect()
+}
+
+#[test]
+fn an_erased_section_that_moves_to_another_page_is_held_when_it_changes() {
+    let days = "# Days\nWe have 25 days.\n";
+    let row = "# Contacts\n| Lead | Phone |\n|---|---|\n| Volkov | 111 |\n";
+    let prose = "# Night\nStay calm. Call Volkov on 111. Then wait.\n";
+    for section in [row, prose] {
+        // The old page stays, goes missing, or keeps a copy.
+        for left in [PETS.to_owned(), String::new(), format!("{section}{PETS}")] {
+            for (is_reversed, is_one_step) in [(false, false), (true, false), (false, true), (true, true)] {
+                // Nothing relates a changed copy to its original.
+                if is_one_step && left.contains("Volkov") {
+                    continue;
+                }
+                let mut shard = Shard::new("wiki");
+                import_both(&mut shard, is_reversed, &format!("{section}{PETS}"), days);
+                shard.erase_text("Volkov");
+                let moved = format!("{days}{section}");
+                if !is_one_step {
+                    assert_eq!(import_both(&mut shard, is_reversed, &left, &moved), "");
+                }
+                let held = import_both(&mut shard, is_reversed, &left, &moved.replace("111", "444"));
+                let case = format!("{section:?}, {left:?}, {is_reversed}, {is_one_step}");
+                assert!(held.contains("444") && !has(&shard, "Volkov"), "{case}");
+                assert_eq!(import_both(&mut shard, is_reversed, &left, days), "", "{case}");
+            }
+        }
+    }
+}
+
+#[test]
+fn an_erased_row_that_is_copied_alone_is_held_when_it_changes() {
+    let mut shard = Shard::new("wiki");
+    let first = table(&["Volkov | 111", "Rao | 222"]);
+    let second = |rows: &str| format!("# Cover\n| Lead | Phone |\n|---|---|\n| Berg | 333 |\n{rows}");
+    import_both(&mut shard, false, &first, &second(""));
+    shard.erase_text("Volkov");
+    assert_eq!(
+        import_both(&mut shard, false, &first, &second("| Volkov | 111 |\n")),
+        ""
+    );
+    assert!(import_both(&mut shard, false, &first, &second("| Volkov | 444 |\n")).contains("444"));
+    assert!(!has(&shard, "Volkov") && has(&shard, "Berg"));
+}
+
+#[test]
+fn a_heading_that_was_plainly_removed_holds_nothing_in_a_later_page() {
+    let days = "# Days\nWe have 25 days.\n";
+    for left in [PETS, ""] {
+        let mut shard = Shard::new("wiki");
+        import_both(&mut shard, false, &format!("# Notes\nCall Volkov.\n{PETS}"), days);
+        shard.erase_text("Volkov");
+        assert_eq!(import_both(&mut shard, false, left, days), "");
+        let later = format!("{days}# Notes\nBring a coat.\n");
+        assert_eq!(import_both(&mut shard, false, left, &later), "");
+        assert!(has(&shard, "Bring a coat"));
+    }
+}
+
+#[test]
+fn a_guard_holds_when_its_page_returns_and_when_its_section_moves_back() {
+    let days = "# Days\nWe have 25 days.\n";
+    let (old, new) = (table(&["Volkov | 111"]), table(&["Volkov | 444"]));
+    let moved = format!("{days}{}", old.replace(PETS, ""));
+    let unrelated = format!("{days}# Contacts\nAsk the desk.\n");
+    for (a, b, then_b) in [("", &unrelated, unrelated.as_str()), (PETS, &moved, days)] {
+        let mut shard = Shard::new("wiki");
+        import_both(&mut shard, false, &old, days);
+        shard.erase_text("Volkov");
+        import_both(&mut shard, false, a, b);
+        assert!(import_both(&mut shard, false, &new, then_b).contains("444"), "{b}");
+        assert!(!has(&shard, "Volkov"));
+    }
+}
+
+#[test]
+fn a_missing_page_that_dropped_a_section_earlier_still_offers_its_guard() {
+    let days = "# Days\nWe have 25 days.\n";
+    let page = table(&["Volkov | 111"]);
+    let mut shard = Shard::new("wiki");
+    import_both(&mut shard, false, &format!("{page}# Old\nIt is gone.\n"), days);
+    import_both(&mut shard, false, &page, days);
+    shard.erase_text("Volkov");
+    let moved = format!("{days}{}", table(&["Volkov | 444"]).replace(PETS, ""));
+    assert!(import_both(&mut shard, false, "", &moved).contains("444"));
+}

@@ -213,7 +213,7 @@ impl Sender<'_> {
             .into())
     }
 
-    /// The corrected sections that one page has lost and another has gained. The leader sees only a few pages at a time.
+    /// The corrected or erased sections that one page has lost and another has gained. The leader sees only a few pages at a time.
     fn moved_sections(&self, files: &[&File], stored: &Pages) -> Result<Vec<Value>> {
         if stored.corrected.is_empty() || files.len() < 2 {
             return Ok(Vec::new());

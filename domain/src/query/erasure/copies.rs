@@ -12,7 +12,7 @@ use crate::state::tables::typed::TenantRows;
 
 /// A personal copy can be made from the team's copy, and the reverse.
 const CHAIN_MAX: usize = 8;
-const PAGE: usize = 64;
+pub(super) const PAGE: usize = 64;
 
 impl Search<'_> {
     /// Whether a copy's first words are erased. The original may have gone on an earlier page, at a peer, or with the trash.
@@ -44,7 +44,8 @@ impl Search<'_> {
     }
 }
 
-/// A memory, the originals that it stands for, and the copies of those. A personal copy never takes the team's line along.
+/// A memory, the originals or earlier imports that it stands for, and the copies of those. A personal copy never takes the team's line
+/// along.
 pub(super) fn family(rows: TenantRows<'_>, id: MemoryId) -> Vec<MemoryId> {
     let read = |id: MemoryId| rows.live_or_trashed(|rows| rows.memory(id));
     let id = rows.follow(id);
@@ -57,6 +58,7 @@ pub(super) fn family(rows: TenantRows<'_>, id: MemoryId) -> Vec<MemoryId> {
             family.push(original.id);
         }
     }
+    family.extend(super::sections::earlier_imports(rows, id));
     let copies = all_copies(rows);
     // The copy of another clause has the whole sentence.
     for source in Sources::read(rows, id).map(|sources| sources.all).unwrap_or_default() {

@@ -3,18 +3,23 @@
 use std::collections::BTreeSet;
 
 use super::contribution::{NOBODY, Remainder};
+use super::copies::PAGE;
 use super::search::Search;
 use crate::base::format::FormatVersion;
-use crate::base::id::Principal;
+use crate::base::id::{MemoryId, Principal};
 use crate::base::removal_flag::RemovalFlag;
 use crate::governance::erasure::{Contribution, Target};
 use crate::graph::attributes::{extension, facts, tags};
 use crate::graph::memory::Memory;
 use crate::graph::section::{
-    ErasedParts, SectionLocation, digests, is_keeper, mark_of_erased_text, project_digest, sentences,
+    ErasedParts, SectionLocation, digests, is_keeper, mark_of_erased_text, project_digest, sentences, wording_of,
 };
 use crate::query::ownership::Sources;
+use crate::query::tenant_restore::walk;
 use crate::state::tables::typed::TenantRows;
+
+/// A shorter earlier version, such as a template's "To be decided", may be that of many sections.
+const DISTINCT_BYTES_MIN: usize = 40;
 
 /// Whether a memory is a section of a source that belongs to its project.
 pub(super) fn belongs_to_project(rows: TenantRows<'_>, sources: &Sources) -> bool {
@@ -58,6 +63,45 @@ pub(super) fn without_importer(rows: TenantRows<'_>, sources: &Sources, erased: 
     }
 }
 
+/// An import stores a section anew when it moves to another page or its project was cleared, so the trash has its text under another ID.
+pub(super) fn earlier_imports(rows: TenantRows<'_>, id: MemoryId) -> Vec<MemoryId> {
+    let Some(sources) = Sources::read(rows, id) else {
+        return Vec::new();
+    };
+    let Some(place) = SectionLocation::of(&sources.memory) else {
+        return Vec::new();
+    };
+    let project = sources.memory.scope.project_key();
+    let mut bodies = BTreeSet::from_iter(sources.versions.iter().map(|version| body_of(&version.content)));
+    bodies.retain(|body| body.len() >= DISTINCT_BYTES_MIN);
+    bodies.insert(body_of(&sources.memory.content));
+    let is_twin = |other: &Memory| {
+        let has_place =
+            SectionLocation::of(other).is_some_and(|own| own.source == place.source && own.heading == place.heading);
+        has_place && other.id != id && other.scope.project_key() == project && bodies.contains(body_of(&other.content))
+    };
+    rows.in_trash(|trash| {
+        let trashed = walk(|last: Option<&Memory>| trash.memories_after(last.map(|last| last.id), PAGE));
+        trashed.filter(is_twin).map(|twin| twin.id).collect()
+    })
+}
+
+/// A section's first line is its label.
+fn body_of(content: &str) -> &str {
+    content.split_once('\n').map_or(content, |(_, body)| body)
+}
+
+/// The text that the file gave a section. After an edit, that is an earlier version.
+fn imported_content(sources: &Sources) -> &str {
+    let memory = &sources.memory;
+    let wording = SectionLocation::of(memory)
+        .filter(|place| place.is_edited(memory))
+        .map(|place| place.wording);
+    let mut versions = sources.versions.iter();
+    let imported = versions.find(|version| Some(wording_of(&version.label, &version.content)) == wording);
+    imported.map_or(&memory.content, |version| &version.content)
+}
+
 impl Search<'_> {
     /// Marks the parts of a section that have the erased text, so that no import stores them again, whatever changes around them.
     pub(super) fn marks_of_text(&self, rows: TenantRows<'_>, sources: &Sources) -> Option<Target> {
@@ -86,12 +130,18 @@ impl Search<'_> {
         parts.retain(|part| self.matches(part));
         parts.extend(spanning);
         // A text that spans sentences is in none of them, so all of the section stays out.
-        let mut own_sentences = sentences::ranges(&memory.content).into_iter();
-        let is_searched = own_sentences.any(|range| memory.content.get(range).is_some_and(|text| self.matches(text)));
-        // Its body may be imported again if the text was only in an earlier version, or in what is marked around it.
-        let (label, body) = memory.content.split_once('\n').unwrap_or(("", &memory.content));
+        let imported = imported_content(sources);
+        let content = if self.matches(imported) {
+            imported
+        } else {
+            &memory.content
+        };
+        let mut own_sentences = sentences::ranges(content).into_iter();
+        let is_searched = own_sentences.any(|range| content.get(range).is_some_and(|text| self.matches(text)));
+        // Its body may be imported again if the text was only in a version that the file has replaced, or in what is marked around it.
+        let (label, body) = content.split_once('\n').unwrap_or(("", content));
         let is_in_heading = label.split(" › ").any(|part| self.matches(part));
-        let spares_body = !self.matches(&memory.content) || (is_in_heading && !self.matches(body));
+        let spares_body = !self.matches(content) || (is_in_heading && !self.matches(body));
         if rows.format() >= FormatVersion::NINTH {
             // Digests ignore tags. If the text is inside one, a mark would hit only the words around it, so the whole section stays out.
             let is_in_tag = |part: &&str| self.matches(part) && !self.matches(&digests::without_markup(part));

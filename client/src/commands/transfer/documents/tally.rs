@@ -179,8 +179,8 @@ impl Tally {
     /// The leader reports the corrections that end in the pages that it is sent, and a missing page is none of those.
     pub(super) fn add_removed_correction(&mut self, path: &str) {
         self.warnings.push(format!(
-            "{path}: correction_ended: this page goes to the trash with its corrections and pins; \
-             only those follow whose section another page has unchanged"
+            "{path}: correction_ended: this page goes to the trash; any correction or pin in it ends, \
+             unless another page has its section unchanged"
         ));
     }
 
