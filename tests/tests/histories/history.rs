@@ -1,6 +1,7 @@
 //! A company on real servers, beside its model.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
@@ -55,6 +56,8 @@ pub(crate) struct History {
     pub backup: Option<Model>,
     /// While the link is down: the sites that have changed each word.
     pub outage: Option<BTreeMap<String, BTreeSet<usize>>>,
+    /// The steps of each outage. One that goes on ends at `u32::MAX`.
+    pub outages: Vec<Range<u32>>,
     /// The notes that were looked up, the latest last.
     pub handled: Vec<String>,
 }
@@ -80,6 +83,7 @@ impl History {
             export: None,
             backup: None,
             outage: None,
+            outages: Vec::new(),
             handled: Vec::new(),
         };
         history.hire()?;

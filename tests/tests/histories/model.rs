@@ -245,10 +245,15 @@ impl Model {
                 if mark.fate == Fate::Ended && !removals.is_empty() {
                     mark.doubt = Some("whoever removes a correction may want the earlier note back");
                 } else if mark.fate == Fate::Hidden && removals.is_empty() {
-                    if self.of_item(item).iter().all(|one| one.form != Form::Section) {
+                    let wordings = self.of_item(item);
+                    if wordings.iter().any(|one| one.has(Fate::Expired)) {
+                        mark.doubt =
+                            Some("when retention takes a restored note, the request to forget it is hidden again");
+                    } else if wordings.iter().any(|one| one.form == Form::Section) {
+                        mark.doubt = Some("an import may trash a restored section, and store its text anew");
+                    } else {
                         continue;
                     }
-                    mark.doubt = Some("an import may trash a restored section, and store its text anew");
                 } else if mark.fate == Fate::Hidden && removals.iter().all(|removal| removal.doubt.is_some()) {
                     mark.doubt = removals[0].doubt;
                 }
@@ -264,7 +269,9 @@ impl Model {
         for word in BTreeSet::from_iter(self.statements.iter().map(|one| &one.word)) {
             let mut all = Vec::from_iter(self.statements.iter().filter(|one| one.word == *word));
             // A note may be extracted from any sentence, so a sentence stands for one in a project that has no other with its word.
-            let homes = Vec::from_iter(all.iter().filter(|one| one.form != Form::Said).map(|one| one.home));
+            // One that has moved in does not count, because the sentence's own may have been there first.
+            let is_own_note = |one: &&&Statement| one.form != Form::Said && !one.name.contains('.');
+            let homes = Vec::from_iter(all.iter().filter(is_own_note).map(|one| one.home));
             all.retain(|one| view.forms.contains(&one.form) || one.form == Form::Said && !homes.contains(&one.home));
             let readable = Vec::from_iter(all.iter().copied().filter(|one| self.reads(who, one.home)));
             if !reply.contains(word) {

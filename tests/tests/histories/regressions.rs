@@ -171,3 +171,82 @@ fn an_erased_row_stays_out_when_the_other_site_imports() -> Result<()> {
         4 change_page by=Kei of=1b move-section
     ")
 }
+
+#[test]
+#[rustfmt::skip]
+fn a_branch_shares_a_note_under_a_name_that_it_has_just_learnt() -> Result<()> {
+    holds(2, "
+        1 rename by=Admin in=depot
+        2 store by=Kei in=depot fact shared
+    ")
+}
+
+#[test]
+#[rustfmt::skip]
+fn an_erased_row_stays_out_after_a_peer_has_renamed_or_moved_it() -> Result<()> {
+    for change in ["rename-page", "move-section"] {
+        holds(2, &format!("
+            1 add_page by=Kei in=shop
+            2 erase_text by=Admin in=shop of=1b
+            3 change_page by=Ana in=shop of=1b {change}
+            4 change_page by=Kei in=shop of=1b change-beside
+        "))?;
+    }
+    Ok(())
+}
+
+#[test]
+#[rustfmt::skip]
+fn erasing_a_section_that_has_moved_takes_its_copy_in_the_trash() -> Result<()> {
+    holds(1, "
+        1 add_page by=Ana in=shop
+        2 change_page by=Ben in=shop of=1a move-section
+        3 erase_memory by=Admin in=shop of=1a
+    ")
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_row_that_was_edited_and_then_erased_stays_out_when_the_file_changes_it() -> Result<()> {
+    holds(1, "
+        1 add_page by=Ben in=shop
+        2 edit by=Ana in=shop of=1b
+        3 erase_text by=Admin in=shop of=1b
+        4 change_page by=Ben in=shop of=1b change-beside
+    ")
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_forgotten_section_stays_out_of_another_page_after_an_export() -> Result<()> {
+    holds(1, "
+        1 add_page by=Ben in=shop
+        2 forget by=Ana in=shop of=1a verbatim alone chat now
+        3 change_tenant by=Ana in=shop by-export
+        4 change_page by=Admin in=shop of=1a move-section
+    ")
+}
+
+#[test]
+#[rustfmt::skip]
+fn an_erased_sentence_stays_out_when_its_section_changes_and_then_moves() -> Result<()> {
+    holds(1, "
+        1 add_page by=Ben in=shop
+        2 erase_memory by=Admin in=shop of=1a
+        3 change_page by=Ana in=shop of=1a change-beside
+        4 change_page by=Ana in=shop of=1a move-section
+    ")
+}
+
+#[test]
+#[rustfmt::skip]
+fn two_requests_to_forget_that_differ_in_one_word_are_both_hidden() -> Result<()> {
+    holds(1, "
+        1 add_page by=Ana in=depot
+        2 store by=Ana in=depot fact shared
+        3 forget by=Ana in=depot of=2a reworded alone chat later
+        4 forget by=Ana in=shop of=1b reworded alone hooks later
+        5 finish by=Ana in=depot of=3
+        6 finish by=Ana in=depot of=4
+    ")
+}

@@ -59,6 +59,12 @@ fn serve_embeddings(runtime: &Runtime) -> Result<String> {
     Ok(url)
 }
 
+fn trace(call: &str) {
+    if std::env::var_os("HISTORY_CALLS").is_some() {
+        println!("{call}");
+    }
+}
+
 pub(crate) struct Servers {
     /// The first site, and the second if there is one.
     pub sites: Vec<Dev>,
@@ -134,6 +140,7 @@ impl Servers {
     /// The body of a response, such as that to `POST /api/trash/restore`.
     pub(crate) fn send(&self, caller: &Caller, route: &str, body: &Value) -> Result<String> {
         let (status, response) = self.wait(caller.send(route, body))?;
+        trace(&format!("{} {route} {body}\n -> {response}", caller.name));
         ensure!(status < 500, "{} at {route}: {status} {response}", caller.name);
         ensure!(status < 300, Refused(format!("{route}: {response}")));
         Ok(response)
@@ -152,6 +159,7 @@ impl Servers {
         let params = json!({"name": name, "arguments": arguments});
         let response: Value = serde_json::from_str(&self.wait(caller.rpc(endpoint, "tools/call", params))?)?;
         let text = response["result"]["content"][0]["text"].as_str();
+        trace(&format!("{} {name} {arguments}\n -> {text:?}", caller.name));
         ensure!(
             text.is_some() && response["result"]["isError"] != true,
             Refused(format!("{name}: {response}"))
@@ -172,6 +180,7 @@ impl Servers {
             .env("WAGGLE_ADMIN_URL", &caller.urls[1]);
         let output = command.env("WAGGLE_KEY", &caller.key).output()?;
         let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        trace(&format!("{} waggle {words}\n -> {printed}", caller.name));
         ensure!(output.status.success(), Refused(format!("{words}: {printed}")));
         Ok(printed)
     }

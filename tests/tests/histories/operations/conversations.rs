@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::{notes, removal};
 use crate::history::{DoesNotApply, History, applies_if};
-use crate::model::{Fate, Form, Mark, Statement};
+use crate::model::{CROSSING, Fate, Form, Mark, Statement};
 use crate::step::Step;
 
 pub(crate) struct Conversation {
@@ -155,12 +155,10 @@ pub(super) fn decide(history: &mut History, step: &Step) -> Result<()> {
     let mut conversation = Conversation::begin(history, step)?;
     let mut note = history.invent('a', Form::Note, step.project, step.who);
     note.extracted_from = Some(exchange_of(step.number));
-    conversation.say(
-        history,
-        'b',
-        Some((&note, format!("We decided that {}.", note.text))),
-        &[],
-    );
+    // Two decisions on one topic would otherwise share half their words, so that one would count as a repetition of the other.
+    let place = history.invent('c', Form::Said, step.project, step.who).word;
+    let decision = format!("We decided that {} in {place}.", note.text);
+    conversation.say(history, 'b', Some((&note, decision)), &[]);
     conversation.say(history, 'n', Some((&note, echo(&note.text))), &[]);
     conversation.add_task(history);
     conversation.end(history)?;
@@ -229,6 +227,10 @@ pub(super) fn forget(history: &mut History, step: &Step) -> Result<()> {
     let mut marks = vec![hidden];
     if note.was_private {
         let why = "the words of a private note may stay hidden after an undo";
+        marks.push(history.model.new_mark(Fate::Hidden, Some(why)));
+    }
+    if history.has_second_site() && !CROSSING.contains(&note.home) {
+        let why = "a site that never gets the note does not hear of its return";
         marks.push(history.model.new_mark(Fate::Hidden, Some(why)));
     }
     conversation.say(history, 'b', Some((&note, request)), &marks);

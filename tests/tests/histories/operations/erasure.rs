@@ -59,7 +59,14 @@ pub(super) fn by_text(history: &mut History, step: &Step) -> Result<()> {
 pub(super) fn by_memory(history: &mut History, step: &Step) -> Result<()> {
     let note = history.target(step)?;
     let selector = json!({"memory_id": history.id_of(ADMIN, &note)?});
-    erase(history, &selector, |one| one.item == note.item)
+    erase(history, &selector, |one| one.item == note.item)?;
+    // An exchange that says the note's words can be its evidence.
+    let model = &mut history.model;
+    let words = Vec::from_iter(model.of_item(&note.item).into_iter().map(|one| one.word));
+    let says_it = |one: &&Statement| one.form == Form::Said && words.contains(&one.word);
+    let exchanges = Vec::from_iter(model.statements.iter().filter(says_it).map(|one| one.item.clone()));
+    model.mark(|one| exchanges.contains(&one.item), Fate::Erased, Some(WHOLE));
+    Ok(())
 }
 
 pub(super) fn by_session(history: &mut History, step: &Step) -> Result<()> {

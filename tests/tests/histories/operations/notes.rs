@@ -21,6 +21,15 @@ pub(super) fn write(history: &mut History, step: &Step, note: &Statement, mut ar
     arguments["node_type"] = json!(step.options.first().unwrap_or(&"fact"));
     arguments["project"] = json!(history.name_of(step.who, note.home));
     history.agent(step.who, "store_node", arguments)?;
+    if step.has("rule") || step.has("preference") {
+        let why = "a rule is linked to a prompt on its topic during which it was stored, and takes that along";
+        let mark = Mark {
+            depends_on: Some(note.item.clone()),
+            ..history.model.new_mark(Fate::Hidden, Some(why))
+        };
+        let is_running = |one: &Statement| one.author == step.who && one.has(Fate::Unrecorded);
+        history.model.add_mark(is_running, &mark);
+    }
     history.model.statements.push(note.clone());
     Ok(())
 }

@@ -135,8 +135,36 @@ pub(super) fn undo(history: &mut History, step: &Step) -> Result<()> {
     let is_its = |mark: &Mark| mark.step == number && mark.fate != Fate::Hidden;
     let removed = Vec::from_iter(model.statements.iter().filter(|one| one.marks.iter().any(is_its)));
     applies_if(removed.iter().all(|one| model.writes(who, one.home)))?;
+    let said = removed.iter().filter(|one| one.form == Form::Said);
+    let words = Vec::from_iter(said.map(|one| one.word.clone()));
+    let private = removed
+        .iter()
+        .filter(|one| one.form != Form::Said && model.is_private(one.home));
+    let private_items = Vec::from_iter(private.map(|one| one.item.clone()));
     history.call(who, "POST /api/trash/restore", &json!({"batch": batch}))?;
     history.model.undo(number);
+    let tells_of_private = |mark: &Mark| {
+        mark.depends_on
+            .as_ref()
+            .is_some_and(|item| private_items.contains(item))
+    };
+    history.model.mark(
+        |one| one.form == Form::Said && one.marks.iter().any(tells_of_private),
+        Fate::Hidden,
+        Some("the words of a note that has become private may stay hidden after an undo"),
+    );
+    let why =
+        "an exchange returns with the note that was extracted from it, which may repeat one that was deleted since";
+    history.model.change(
+        |one| one.form == Form::Note && one.extracted_from.is_none() && words.contains(&one.word),
+        |one| {
+            for mark in &mut one.marks {
+                if matches!(mark.fate, Fate::Deleted | Fate::Cleared) && mark.step > number {
+                    mark.doubt = Some(why);
+                }
+            }
+        },
+    );
     Ok(())
 }
 

@@ -110,6 +110,7 @@ pub(super) fn disconnect(history: &mut History, _: &Step) -> Result<()> {
     applies_if(history.has_second_site() && history.outage.is_none())?;
     history.servers.wait(history.servers.site(0)?.run("pause b"))?;
     history.outage = Some(BTreeMap::new());
+    history.outages.push(history.model.step..u32::MAX);
     Ok(())
 }
 
@@ -117,5 +118,8 @@ pub(super) fn reconnect(history: &mut History, _: &Step) -> Result<()> {
     applies_if(history.outage.is_some())?;
     history.servers.wait(history.servers.site(0)?.run("resume b"))?;
     history.outage = None;
+    if let Some(steps) = history.outages.last_mut() {
+        steps.end = history.model.step;
+    }
     Ok(())
 }

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::ops::Range;
 
 use anyhow::{Context, Result, ensure};
 
-use crate::history::{DoesNotApply, History, applies_if};
+use crate::history::{DoesNotApply, History, applies_if, site_of};
 use crate::model::{ADMIN, Fate, Form, Home, Mark, Model, Statement};
 use crate::step::Step;
 
@@ -93,9 +94,21 @@ fn import(history: &mut History, step: &Step, project: Home, folder: Folder) -> 
     import_with(history, step, project, folder, "")
 }
 
+fn is_made_in(steps: &Range<u32>, statement: &Statement) -> bool {
+    statement.steps.first().is_some_and(|first| steps.contains(first))
+}
+
 /// An import may hold a page's text only if something may have been erased. Nobody then knows whether that text is there.
 fn note_held(history: &mut History, folder: &Folder, printed: &str) -> Result<()> {
-    let may_be_erased = history.tenant != "dev" || history.model.statements.iter().any(|one| one.has(Fate::Erased));
+    // Of a section that came and went during an outage, the other site gets only a tombstone, which does not say why it went.
+    let is_from_outage = |section: &Section| {
+        history
+            .outages
+            .iter()
+            .any(|steps| is_made_in(steps, &section.statement))
+    };
+    let has_bare_tombstones = history.tenant != "dev" || folder.0.iter().any(is_from_outage);
+    let may_be_erased = has_bare_tombstones || history.model.statements.iter().any(|one| one.has(Fate::Erased));
     for section in &folder.0 {
         if printed.contains(&format!("{}: some text is held", section.page)) {
             ensure!(may_be_erased, "text is held although nothing was erased: {printed}");
@@ -136,6 +149,12 @@ fn import_with(history: &mut History, step: &Step, project: Home, folder: Folder
             true => leave_source(model, &statement.item),
             false => return_to_source(model, &statement.item),
         }
+    }
+    if let Some(steps) = history.outages.last().filter(|_| history.outage.is_some()) {
+        let why = "a site that never had a section cannot know during an outage that it was erased";
+        let is_unknown =
+            |one: &Statement| folder.has(one) && is_made_in(steps, one) && site_of(one.author) != site_of(step.who);
+        model.change(is_unknown, |one| one.doubt_marks(&[Fate::Erased], why));
     }
     note_held(history, &folder, &printed)?;
     history.folders.insert(project, folder);

@@ -66,7 +66,10 @@ pub(super) fn roll_back(history: &mut History, _: &Step) -> Result<()> {
         let Some(then) = saved.named(&statement.name).filter(|then| !then.has(Fate::Unrecorded)) else {
             statement.marks.push(gone.clone());
             if statement.form != Form::Said && !saved.of_item(&statement.item).is_empty() {
-                statement.doubt_marks(&[Fate::Cleared], "a reverted edit stays in its note's history");
+                statement.doubt_marks(
+                    &[Fate::Cleared, Fate::Deleted],
+                    "a reverted edit stays in its note's history",
+                );
                 statement.marks.push(Mark {
                     fate: Fate::Reworded,
                     ..gone.clone()
