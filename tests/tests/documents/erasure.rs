@@ -160,14 +160,16 @@ async fn an_erased_text_stays_out_where_sentences_end_unusually() -> Result<()> 
     let office = Office::start().await?;
     let runbook = "Stop first. Then ask\nZebulon to run:\n```\nhalt\n```\n";
     office.write("wiki/run.md", runbook)?;
-    office.write("wiki/help.md", "Call Dr. Quist at home. Then wait.")?;
-    office.import("wiki").await?;
-    let edit = json!({"node_id": office.id_of("Quist").await?, "content": "Call the doctor."});
-    office.ben.tool("update_node", edit).await?;
+    let help = "Call Dr. Quist at home. Then wait.";
+    for version in [help, "Call the doctor."] {
+        office.write("wiki/help.md", version)?;
+        office.import("wiki").await?;
+    }
     for name in ["Dr. Quist", "Zebulon"] {
         office.erase("--stdin", name).await?;
     }
     office.write("wiki/run.md", runbook.replace("halt", "reboot"))?;
+    office.write("wiki/help.md", help)?;
     office.import("wiki").await?;
     let left = office.everything().await?;
     assert!(!left.contains("Quist") && !left.contains("Zebulon"), "{left}");

@@ -5,8 +5,11 @@ use serde_json::json;
 
 use super::{notes, removal};
 use crate::history::{DoesNotApply, History, applies_if};
-use crate::model::{CROSSING, Fate, Form, Mark, Statement};
+use crate::model::{CROSSING, Fate, Form, Mark, Model, Statement, Who};
 use crate::step::Step;
+
+/// How a request to forget begins if it does not repeat the note.
+const REWORDED: &str = "Kindly scrap whatever concerns";
 
 pub(crate) struct Conversation {
     /// The step that began it.
@@ -202,12 +205,31 @@ pub(super) fn correct(history: &mut History, step: &Step) -> Result<()> {
     tell_of_note(history, conversation, &note)
 }
 
+/// Two reworded requests of one person differ in one word, so each may stay hidden while the other's note is gone. Marks the earlier
+/// ones, and returns the marks of the new one.
+fn relate_to_earlier_requests(model: &mut Model, who: Who, note: &Statement) -> Vec<Mark> {
+    let doubt = model.new_mark(Fate::Hidden, Some("it repeats another request, whose note is gone"));
+    let while_gone = |item: Option<String>| Mark {
+        depends_on: item,
+        ..doubt.clone()
+    };
+    let is_request = |one: &&Statement| one.author == who && one.text.starts_with(REWORDED);
+    let mut marks = Vec::new();
+    for request in Vec::from_iter(model.statements.iter().filter(is_request).cloned()) {
+        let item = request.marks.iter().find_map(|mark| mark.depends_on.clone());
+        marks.extend(item.map(|item| while_gone(Some(item))));
+        let tells_of_it = |one: &Statement| one.item == request.item && one.word == request.word;
+        model.add_mark(tells_of_it, &while_gone(Some(note.item.clone())));
+    }
+    marks
+}
+
 pub(super) fn forget(history: &mut History, step: &Step) -> Result<()> {
     let mut conversation = Conversation::begin(history, step)?;
     let note = history.target(step)?;
     let request = match step.has("verbatim") {
         true => format!("Forget that {}.", note.text),
-        false => format!("Kindly scrap whatever concerns {}.", note.word),
+        false => format!("{REWORDED} {}.", note.word),
     };
     let arguments =
         json!({"node_id": history.id_of(step.who, &note)?, "reason": "asked_to_forget", "request": request});
@@ -225,6 +247,9 @@ pub(super) fn forget(history: &mut History, step: &Step) -> Result<()> {
     let repeats = |one: &Statement| one.text.contains(&note.text) && writable.writes(step.who, one.home);
     history.model.add_mark(|one| is_own(one) && repeats(one), &hidden);
     let mut marks = vec![hidden];
+    if step.has("reworded") {
+        marks.extend(relate_to_earlier_requests(&mut history.model, step.who, &note));
+    }
     if note.was_private {
         let why = "the words of a private note may stay hidden after an undo";
         marks.push(history.model.new_mark(Fate::Hidden, Some(why)));
