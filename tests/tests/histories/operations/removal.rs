@@ -4,7 +4,7 @@ use anyhow::{Context, Result};
 use serde_json::json;
 
 use crate::history::{DoesNotApply, History, applies_if};
-use crate::model::{ADMIN, Fate, Form, Mark, Model, REMOTE, Statement, Who};
+use crate::model::{ADMIN, CROSSING, Fate, Form, Mark, Model, REMOTE, Statement, Who};
 use crate::step::Step;
 
 fn newest_batch(history: &History, who: Who) -> Result<u64> {
@@ -120,10 +120,19 @@ pub(super) fn clear_project(history: &mut History, step: &Step) -> Result<()> {
             .iter()
             .any(|one| one.home == step.project && one.marks.is_empty()),
     )?;
-    let arguments = json!({"project": history.name_of(ADMIN, step.project), "confirm": true});
-    to_trash(history, ADMIN, |history| {
+    let clear = |history: &History, name: &str| {
+        let arguments = json!({"project": name, "confirm": true});
         history.call(ADMIN, "POST /api/tools/clear_project", &arguments)
-    })?;
+    };
+    // Joined projects take one call for each name. That makes two batches, and an undo of the model takes one.
+    if history.is_joined && step.project == CROSSING[0] {
+        for name in CROSSING {
+            clear(history, name)?;
+        }
+    } else {
+        let name = history.name_of(ADMIN, step.project);
+        to_trash(history, ADMIN, |history| clear(history, &name))?;
+    }
     history.model.mark(|one| one.home == step.project, Fate::Cleared, None);
     Ok(())
 }
