@@ -1,12 +1,12 @@
 //! A healthy majority serves, whatever the links of the leader do.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use waggle_domain::cluster::meta::ShardId;
 use waggle_shard::{Settings, ShardHandle};
 
-use super::cluster::{Cluster, NODES, node_of, replica_of, settings, until};
+use super::cluster::{Cluster, NODES, SOON, node_of, replica_of, settings, until};
 use crate::raft_support::{TIMEOUT, create_tenant};
 
 const SHARD: ShardId = ShardId(1);
@@ -126,21 +126,43 @@ async fn responses_from_before_a_read_do_not_confirm_it() {
     cluster.stop().await;
 }
 
+/// Gives up a change to one voter when every replica has its first entry. Returns that voter.
+///
+/// On a busy machine a leader may have lost its lease, and then refuses the change before it writes anything. So that is tried again.
+async fn interrupt_change(cluster: &Cluster) -> u64 {
+    let deadline = Instant::now() + SOON;
+    loop {
+        let leader = cluster.leader(SHARD);
+        cluster.links.held.send_modify(|held| held.extend(NODES));
+        let is_joint = || cluster.handles(SHARD).iter().all(|it| it.status().is_joint);
+        let refusal = tokio::select! {
+            result = leader.set_voters(BTreeSet::from([leader.replica()]), TIMEOUT) => result.err(),
+            () = until("every replica has the joint configuration", is_joint) => None,
+        };
+        cluster.links.held.send_modify(BTreeSet::clear);
+        let Some(refusal) = refusal else {
+            return leader.replica();
+        };
+        assert!(Instant::now() < deadline, "no leader takes the change: {refusal}");
+        cluster.write(SHARD, 2).await;
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn any_change_of_members_finishes_an_interrupted_one() {
-    let (cluster, leader) = settled_leader().await;
-    let alone = BTreeSet::from([leader.replica()]);
-    cluster.links.held.send_modify(|held| held.extend(NODES));
-    assert!(leader.set_voters(alone, Duration::from_millis(50)).await.is_err());
-    cluster.links.held.send_modify(BTreeSet::clear);
+    let (cluster, _) = settled_leader().await;
+    let voter = interrupt_change(&cluster).await;
     until("the joint configuration is committed", || {
         cluster.leader(SHARD).status().half_changed
     })
     .await;
 
-    let leader = cluster.leader(SHARD);
-    leader.remove_learners(BTreeSet::new(), TIMEOUT).await.unwrap();
-    until("one voter is left", || leader.status().voters == [leader.replica()]).await;
+    let deadline = Instant::now() + SOON;
+    while let Err(refusal) = cluster.leader(SHARD).remove_learners(BTreeSet::new(), TIMEOUT).await {
+        assert!(Instant::now() < deadline, "no leader takes the change: {refusal}");
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    until("one voter is left", || cluster.leader(SHARD).status().voters == [voter]).await;
     cluster.stop().await;
 }
 
