@@ -17,6 +17,14 @@ pub use convert::{
 };
 pub use generated::*;
 
+impl import_pages_reply::Result {
+    /// Whether the page's held text gets rows. It does not if the page is refused, or is held whole.
+    #[doc(hidden)]
+    pub fn is_compared(&self) -> bool {
+        self.refusal.is_empty() && self.held.as_ref().is_none_or(|held| !held.keeps_page)
+    }
+}
+
 // `DeleteMemoryReply` contains this, and was released with both traits. The scores of its hits prevent a derive, but are never NaN.
 impl Eq for Forgotten {}
 

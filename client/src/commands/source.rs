@@ -1,5 +1,6 @@
 //! `waggle source`: the sources of a project's documents, and the calls that imports share with it.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -64,6 +65,7 @@ pub(super) struct Pages {
     pub(super) pages: Vec<Page>,
     pub(super) gone: Vec<String>,
     pub(super) corrected: Vec<String>,
+    pub(super) only_guarded: BTreeSet<String>,
     pub(super) pending_vectors: u64,
     pub(super) unnamed_pages: u64,
     pub(super) nothing_to_take_over: bool,

@@ -126,7 +126,7 @@ fn take_in_tombstone(tx: &mut Transaction<'_>, import: &mut Import, id: MemoryId
         import.report.tombstones.unchanged += 1;
     } else {
         tx.put(TenantKey::Tombstone(id), Row::Tombstone(tombstone.clone()));
-        super::transaction::section_rows::note_guards_changed(tx);
+        super::transaction::section_rows::note_imported_tombstone(tx, id, tombstone);
         import.report.tombstones.created += 1;
     }
 }

@@ -71,6 +71,12 @@ pub(super) fn apply(tx: &mut Transaction<'_>, command: &ChangeSections) -> Resul
         let key = RemovalKey::FolderImported(project_digest(&project), source);
         removal::put(tx, key, RemovalRow::Time(tx.now));
     }
+    if let Some(source) = command.compared_folder {
+        section_rows::note_folder_compared(tx, project_digest(&project), source);
+    }
+    if command.is_release {
+        section_rows::note_guards_changed(tx);
+    }
     Ok(Outcome::Done)
 }
 

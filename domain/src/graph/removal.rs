@@ -150,6 +150,10 @@ pub enum RemovalKey {
     FolderImported(u64, u64),
     /// When the sections that keep text out of imports last changed.
     GuardsChanged,
+    /// When an export last brought a tombstone that may be a section's, by the digest of its project.
+    OrphanImported(u64),
+    /// When the first import since then reached the end of a source's folder, by the digests of its project and of the source.
+    FolderCompared(u64, u64),
 }
 
 impl RemovalKey {
@@ -174,6 +178,10 @@ impl RemovalKey {
                 [&[16][..], &project.to_be_bytes(), &source.to_be_bytes()].concat()
             }
             Self::GuardsChanged => vec![17],
+            Self::OrphanImported(project) => [&[18][..], &project.to_be_bytes()].concat(),
+            Self::FolderCompared(project, source) => {
+                [&[19][..], &project.to_be_bytes(), &source.to_be_bytes()].concat()
+            }
             Self::Clearing(hash) => [&[7][..], &hash.to_be_bytes()].concat(),
             Self::Difference(list, phase, id, version) => [
                 &[8][..],
@@ -212,6 +220,8 @@ impl RemovalKey {
             (15, 17) => Self::ErasedParts(id(1)?),
             (16, 17) => Self::FolderImported(number()?, u64::from_be_bytes(*bytes.last_chunk()?)),
             (17, 1) => Self::GuardsChanged,
+            (18, 9) => Self::OrphanImported(number()?),
+            (19, 17) => Self::FolderCompared(number()?, u64::from_be_bytes(*bytes.last_chunk()?)),
             _ => return None,
         })
     }

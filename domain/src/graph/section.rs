@@ -11,10 +11,13 @@ use crate::base::time::Millis;
 #[doc(hidden)]
 pub use crate::governance::erasure::ErasedParts;
 use crate::graph::attributes::facts::{format_time, from_letters, parse_time, to_letters};
-use crate::graph::memory::{Memory, State};
+use crate::graph::memory::{Erased, Memory, State};
 
 /// Gives the evidence for the text of a project's own source, which therefore outlives whoever imported it.
 pub const KEEPER: &str = "system";
+/// A shorter text may be in two sections by chance, like "None." or a template's "To be decided".
+#[doc(hidden)]
+pub const DISTINCT_BYTES_MIN: usize = 40;
 const NO_TIME: &str = "none";
 /// A unit's digest has 48 bits, so its first letters say nothing.
 const UNIT_PADDING: &str = "aaaa";
@@ -28,6 +31,14 @@ pub fn is_keeper(author: &Principal) -> bool {
 /// Stands for a project in the rows of its sections, so that none keeps an erased project's name.
 pub fn project_digest(project_key: &str) -> u64 {
     Fingerprint::of("project", project_key).0
+}
+
+/// Whether a tombstone may be a section's. A section's first ID is derived from a name. Its later generations have no time, like those
+/// of a conversation's note.
+#[doc(hidden)]
+pub fn may_be_section(id: MemoryId, erased: &Erased) -> bool {
+    let is_later_generation = id.bytes().starts_with(&[0; 6]) && erased.scope.session_id.is_empty();
+    id.uuid().get_version() == Some(uuid::Version::Sha1) || is_later_generation
 }
 
 /// The digest of a source that has a name.

@@ -121,6 +121,8 @@ fn is_of_format_9(command: &Command) -> bool {
                         | RemovalKey::ErasedParts(_)
                         | RemovalKey::FolderImported(..)
                         | RemovalKey::GuardsChanged
+                        | RemovalKey::OrphanImported(_)
+                        | RemovalKey::FolderCompared(..)
                 ),
                 _ => false,
             }),

@@ -21,6 +21,8 @@ pub struct ChangeSections {
     pub batch: Option<u64>,
     /// The source whose whole folder is being imported, which retention then spares. Needs format 9, like the following.
     pub imported_folder: Option<u64>,
+    /// The source whose whole folder has now been imported for the first time.
+    pub compared_folder: Option<u64>,
     /// It stores text that was held.
     pub is_release: bool,
 }
@@ -36,6 +38,7 @@ impl ChangeSections {
             rows: Vec::new(),
             batch: None,
             imported_folder: None,
+            compared_folder: None,
             is_release: false,
         }
     }
@@ -48,17 +51,21 @@ impl ChangeSections {
             + self.ended.len()
             + self.removed.len()
             + self.rows.len()
-            + self.imported_folder.is_some() as usize
+            + self.folder_notes()
+    }
+
+    const fn folder_notes(&self) -> usize {
+        self.imported_folder.is_some() as usize + self.compared_folder.is_some() as usize
     }
 
     pub fn needs_format_9(&self) -> bool {
         let mut rows = self.rows.iter().filter_map(|(_, row)| row.as_ref());
-        self.imported_folder.is_some() || self.is_release || rows.any(SectionRow::needs_format_9)
+        self.folder_notes() > 0 || self.is_release || rows.any(SectionRow::needs_format_9)
     }
 
     /// Whether it only removes sections, or changes no memory at all. No quota or approval then stands in its way.
     pub fn adds_nothing(&self) -> bool {
-        let notes = self.rows.len() + usize::from(self.imported_folder.is_some());
+        let notes = self.rows.len() + self.folder_notes();
         self.size() == self.removed.len() || (self.size() == notes && self.needs_format_9())
     }
 }

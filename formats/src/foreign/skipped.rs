@@ -29,6 +29,12 @@ impl Skipped {
         self.mention(place, reason);
     }
 
+    /// Whether [`Self::add`] has named anything.
+    #[doc(hidden)]
+    pub const fn has_unstored(&self) -> bool {
+        self.unstored > 0
+    }
+
     /// Names something that was left out without a loss of text, such as an attachment.
     pub fn mention(&mut self, place: &str, reason: &str) {
         self.count += 1;

@@ -69,6 +69,8 @@ pub(super) struct ImportPages {
     dry_run: bool,
     /// With `folder`: this is no import of the whole folder, so retention does not spare the source for it
     is_single_file: bool,
+    /// With `folder`: these are its last files, and none was left out. Until then, a tenant that was filled from an export may hold new pages
+    ends_folder: bool,
     /// The list of pages had `nothing_to_take_over`, so new pages need no look at the whole project
     skip_takeover: bool,
 }
@@ -125,8 +127,10 @@ output! {
         pending_vectors: u32,
         /// With `folder`: the project's pages from other folders that have no source.
         unnamed_pages?: u32,
-        /// With `source` and `folder`: the keys of pages in which somebody has corrected or pinned a section.
+        /// With `source` and `folder`: the keys of pages with a corrected, pinned, erased or held section.
         corrected?: Vec<String>,
+        /// Those of `corrected` that have only erased or held sections.
+        only_guarded?: Vec<String>,
         /// With `source` and `folder`: the project has no pages without a source, and no notes that were imported whole.
         nothing_to_take_over?: bool,
     }
@@ -196,7 +200,7 @@ output! {
         refusal?: String,
         warnings?: Vec<String>,
         conflicts?: Vec<VaultConflict>,
-        /// The corrected or pinned sections whose text the file no longer has.
+        /// The corrected, pinned, erased or held sections whose text the file no longer has.
         departed?: Vec<DepartedSection>,
         /// Those of `moved` that it takes.
         arrived?: Vec<DepartedSection>,
@@ -294,6 +298,7 @@ impl Operation for ListPages {
             unnamed_pages: reply.unnamed_pages,
             nothing_to_take_over: reply.has_nothing_to_take_over,
             corrected: reply.corrected.into_iter().map(key_text).collect(),
+            only_guarded: reply.only_guarded.into_iter().map(key_text).collect(),
             ..Pages::default()
         };
         for page in reply.pages {
@@ -354,6 +359,7 @@ impl Operation for ImportPages {
         let holds_text = cx.active_format().await? >= FormatVersion::NINTH;
         let mut head = wire::ImportPagesRequest {
             is_whole_folder: !self.is_single_file && !self.source.folder.0.is_empty(),
+            ends_folder: self.ends_folder,
             skips_takeover: self.skip_takeover,
             is_administrator: cx.caller.scopes.contains(KeyScopes::ADMIN_WRITE),
             source: self.source.into_wire(cx).await?,

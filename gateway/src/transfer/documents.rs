@@ -39,6 +39,7 @@ pub(crate) async fn import(
                 break;
             }
         }
+        request.ends_folder &= request.files.len() == rest.len() && results.iter().all(PageResult::is_compared);
         let reply = match app.cluster.call(caller, call, request).await {
             Ok(reply) if reply.results.is_empty() => return Err(Fault::internal()),
             Ok(reply) => reply,

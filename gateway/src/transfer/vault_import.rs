@@ -54,7 +54,7 @@ pub(crate) async fn run(
     options: Options,
     dry_run: bool,
 ) -> Result<VaultImported, Fault> {
-    let head = wire::ImportPagesRequest {
+    let mut head = wire::ImportPagesRequest {
         source: Some(wire::DocumentSource {
             project: options.notes.project.clone().unwrap_or_default(),
             name: String::new(),
@@ -73,6 +73,7 @@ pub(crate) async fn run(
         warnings: warnings(&plan, call.is_for_team),
         ..VaultImported::default()
     };
+    head.ends_folder = pages.len() > 1;
     let imported = Box::pin(documents::import(app, caller, call, head, &pages)).await?;
     for (page, result) in pages.iter().zip(imported.results) {
         documents::add_to_report(&mut done, &page.path, result);

@@ -6,18 +6,15 @@
 use std::collections::BTreeSet;
 
 use waggle_domain::base::removal_flag::RemovalFlag;
-use waggle_domain::graph::memory::Erased;
 use waggle_domain::graph::section::digests::words_in;
-use waggle_domain::graph::section::{SectionKey, page_of};
+use waggle_domain::graph::section::{DISTINCT_BYTES_MIN, SectionKey, page_of};
 use waggle_formats::vault::documents::units::short_words;
 use waggle_formats::vault::documents::{Page, is_converted};
 
 use crate::import::Import;
 use crate::matching::Matching;
-use crate::moves::DISTINCT_BYTES_MIN;
 use crate::report::{Held, HoldReason, PageReport};
 use crate::stored::{Correction, StoredSection};
-use crate::writes::first_id;
 
 /// Whose word it is that a page's held text is to be stored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -221,63 +218,6 @@ impl Import<'_> {
         self.guards().unmarked.contains(&key.memory)
             && !self.is_own(key)
             && self.erased_elsewhere().iter().all(|(other, _)| *other != key)
-    }
-
-    /// The fresh units of sections that have a tombstone but no row.
-    fn of_orphans(&self, page: &Page, matching: &Matching<'_>, fresh: &BTreeSet<usize>) -> BTreeSet<usize> {
-        let orphans = &self.guards().orphans;
-        let mut doubtful = BTreeSet::new();
-        if orphans.ids.is_empty() {
-            return doubtful;
-        }
-        let units = matching.units;
-        let free = matching.free();
-        let mut found = BTreeSet::new();
-        for gap in free.chunk_by(|a, b| a + 1 == *b && units.all[*a].part == units.all[*b].part) {
-            for run in units.pack(gap) {
-                let id = first_id(
-                    self,
-                    self.source.page_of(&page.file),
-                    units.heading(run[0]),
-                    &units.short_digests(run),
-                );
-                let is_orphan =
-                    orphans.ids.contains(&id) || orphans.has_moved(units.label(run[0]), &units.content(run));
-                doubtful.extend(run.iter().filter(|_| is_orphan));
-            }
-            // A section that was revised has the ID of its first text, and the hash of its last.
-            for rest in (0..gap.len()).map(|start| &gap[start..]) {
-                for run in (1..=units.fitting(rest)).map(|length| &rest[..length]) {
-                    let hash = Erased::hash_of(units.label(run[0]), &units.content(run));
-                    if orphans.hashes.contains(&hash) {
-                        found.insert(hash);
-                        doubtful.extend(run);
-                    }
-                }
-            }
-        }
-        // One that was stored together with a section of this page was its neighbour. If it is not found, the file may have changed it.
-        for stored in &matching.stored {
-            let is_unseen = stored.row.as_ref().is_some_and(|(_, row)| row.digests.is_empty());
-            let Some(memory) = stored.memory.as_ref().filter(|_| is_unseen) else {
-                continue;
-            };
-            let is_missed = |hashes: &Vec<[u8; 16]>| hashes.iter().any(|hash| !found.contains(hash));
-            if orphans.by_time.get(&memory.recorded_at).is_some_and(is_missed) {
-                return fresh.clone();
-            }
-            // This section may be the rest of an earlier one. The file then has all of it, and the erased sentence beside it.
-            let has_earlier = orphans
-                .by_time
-                .range(..memory.recorded_at)
-                .any(|(_, hashes)| is_missed(hashes));
-            if has_earlier && stored.digests.iter().all(|digest| matching.has_alike(*digest)) {
-                let own = stored.digests.iter().flat_map(|digest| matching.alike(*digest));
-                let parts = BTreeSet::from_iter(own.map(|unit| units.all[unit].part));
-                doubtful.extend(fresh.iter().filter(|unit| parts.contains(&units.all[**unit].part)));
-            }
-        }
-        &doubtful & fresh
     }
 
     pub(crate) fn is_own(&self, key: SectionKey) -> bool {

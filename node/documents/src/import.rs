@@ -16,6 +16,7 @@ use waggle_formats::vault::documents::{Page, Source};
 use crate::guards::Guards;
 use crate::held::Release;
 use crate::matching::Matching;
+use crate::orphans::Preview;
 use crate::report::{Held, MovedSection, PagePlan, PageReport};
 use crate::stored::{Correction, StoredSection};
 use crate::takeover::{self, Takeover};
@@ -48,6 +49,8 @@ pub struct Import<'a> {
     pub(crate) claimed: BTreeSet<MemoryId>,
     /// The sections that a note had replaced, and whose files have changed in this import.
     pub(crate) overruled: BTreeSet<MemoryId>,
+    /// Only in a source's first import after an export.
+    pub(crate) preview: Preview,
     /// These read much of the project, so they are loaded only when a page that has changed needs them.
     source_rows: OnceCell<Vec<(SectionKey, SectionRow)>>,
     departed_rows: OnceCell<BTreeMap<SectionKey, SectionRow>>,
@@ -77,6 +80,7 @@ impl<'a> Import<'a> {
             skips_takeover: false,
             claimed: BTreeSet::new(),
             overruled: BTreeSet::new(),
+            preview: Preview::default(),
             source_rows: OnceCell::new(),
             departed_rows: OnceCell::new(),
             guards: OnceCell::new(),
@@ -165,7 +169,7 @@ impl<'a> Import<'a> {
             self.add_erased_elsewhere(page, &mut sections);
             self.follow_moved_sections(page, &mut sections, &mut report);
             if self.has_format_9() {
-                self.follow_headings(page, &mut sections, &mut report);
+                self.follow_changed_sections(page, &mut sections, &mut report);
             }
             takeover.withhold_removed(self, page, &mut sections);
             self.withhold_erased(&mut sections, &mut report);

@@ -47,7 +47,7 @@
 //! that it would lose ([`PageReport::departed`]). The second offers those to all pages, and a page that has the text reports it
 //! ([`PageReport::arrived`]). The real import then names these sections in [`Import::moved`], and the new page adopts each memory with its ID
 //! and its correction. A section that has moved and also changed counts as new text, so its correction ends (`moves.rs`). An erased
-//! section is reported in the same way, and then known by its heading (`trail.rs`).
+//! section is reported in the same way, and then known by its heading or its unchanged sentences (`trail.rs`).
 
 mod erased;
 mod guards;
@@ -57,6 +57,7 @@ mod inventory;
 mod matching;
 mod moves;
 mod names;
+mod orphans;
 mod report;
 mod stored;
 mod takeover;
@@ -66,7 +67,7 @@ mod writes;
 pub use guards::Guards;
 pub use held::Release;
 pub use import::Import;
-pub use inventory::{Inventory, StoredPage, StoredSource, corrected_pages, sources};
+pub use inventory::{ChangedPages, Inventory, StoredPage, StoredSource, sources};
 pub use names::{copies, plan_page};
 pub use report::{Held, HoldReason, MovedSection, Notice, NoticeKind, PagePlan, PageReport};
-pub use writes::{as_section, note_of_folder, removals};
+pub use writes::{as_section, note_of_folder, note_of_last_file, removals};

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use waggle_domain::graph::section::DISTINCT_BYTES_MIN;
 use waggle_formats::vault::documents::Page;
 use waggle_formats::vault::documents::units::text_digest;
 
@@ -9,9 +10,6 @@ use crate::import::Import;
 use crate::matching::Matching;
 use crate::report::{MovedSection, Notice, NoticeKind, PageReport};
 use crate::stored::{Correction, StoredSection};
-
-/// Under another heading, a shorter text may be in two pages by chance, like "None."
-pub(crate) const DISTINCT_BYTES_MIN: usize = 40;
 
 impl Import<'_> {
     /// A file without live sections may be a missing file under a new name. It then continues that page's sections.

@@ -114,7 +114,7 @@ impl Held {
         } else {
             "whoever may import it"
         };
-        format!("{what}; {who} can see and release it by adding `--release PAGE` to this import")
+        format!("{what}; {who} can see and release it by adding `--release PAGE` to this import, from release 0.7.0 on")
     }
 }
 

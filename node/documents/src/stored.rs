@@ -128,7 +128,7 @@ impl StoredSection {
     }
 
     /// Whether the section must follow its text to another page: it is corrected or pinned, and its page had it at the last import. An
-    /// erased section need not move, because it keeps its text out of every page.
+    /// erased section stays with its page, and the other page gets a row for it too (`trail.rs`).
     pub(crate) fn has_correction_to_keep(&self) -> bool {
         !self.is_plain() && !self.is_rewritten() && !self.is_erased_or_held()
     }

@@ -3,10 +3,10 @@
 //! A page is only compared with its own guards. One that gains erased text therefore gets a row for it, and the old page keeps its own,
 //! because its file may get the text back.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_domain::graph::section::digests::words_in;
-use waggle_domain::graph::section::{Presence, SectionKey, SectionRow};
+use waggle_domain::graph::section::{DISTINCT_BYTES_MIN, Presence, SectionKey, SectionRow};
 use waggle_formats::vault::documents::Page;
 use waggle_formats::vault::documents::units::heading_of;
 
@@ -34,7 +34,7 @@ impl Import<'_> {
         matching.add([guard]);
     }
 
-    /// Reports the guards whose text has left this file with its heading, so that the client offers them to the other pages.
+    /// Reports the guards whose text has left this file with its heading or with another sentence, so that the client offers them to the other pages.
     pub(crate) fn report_departed_guards(&self, matching: &Matching<'_>, report: &mut PageReport) {
         for index in matching.unsettled() {
             let stored = &matching.stored[index];
@@ -42,9 +42,10 @@ impl Import<'_> {
                 continue;
             };
             let has_heading = matching.units.headings.contains(&stored.place.heading);
+            let lost = stored.digests.iter().filter(|digest| !matching.has_alike(**digest));
             if self.source.is_named()
                 && stored.is_erased_or_held()
-                && !has_heading
+                && (!has_heading || lost.count() > 1)
                 && self.has_lost_erased_units(stored, matching)
             {
                 report.departed.push(MovedSection::of(*key));
@@ -52,17 +53,26 @@ impl Import<'_> {
         }
     }
 
-    /// A section that has both moved and changed is known only by its heading. So a guard comes here if its own page has just lost that
-    /// heading or is missing, and this page has just gained it.
-    pub(crate) fn follow_headings(&self, page: &Page, matching: &mut Matching<'_>, report: &mut PageReport) {
+    /// A section that has both moved and changed is known only by its heading, or by its unchanged sentences. So a guard comes here if its
+    /// own page has just lost those or is missing, and this page has just gained them.
+    pub(crate) fn follow_changed_sections(&self, page: &Page, matching: &mut Matching<'_>, report: &mut PageReport) {
         let units = matching.units;
         let mut gained = BTreeSet::from_iter(matching.free().into_iter().map(|unit| units.heading(unit)));
         gained.remove(&heading_of(""));
+        let mut gained_bytes = BTreeMap::new();
+        for unit in matching.free() {
+            gained_bytes.insert(words_in(units.all[unit].digest), units.text(unit).len());
+        }
         for stored in matching.stored.iter().filter(|stored| !has_left(stored)) {
             gained.remove(&stored.place.heading);
+            for digest in &stored.digests {
+                gained_bytes.remove(&words_in(*digest));
+            }
         }
         for (key, row) in self.departed_rows() {
-            if !gained.contains(&row.place.heading) {
+            let digests = matching.digests_of(&row.place, &row.digests);
+            let shared = digests.iter().filter_map(|digest| gained_bytes.get(&words_in(*digest)));
+            if !gained.contains(&row.place.heading) && shared.sum::<usize>() < DISTINCT_BYTES_MIN {
                 continue;
             }
             let guard = StoredSection::of_row(self.rows, *key, row, self.now);

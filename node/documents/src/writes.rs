@@ -93,14 +93,26 @@ pub fn note_of_folder(import: &Import<'_>) -> Option<ChangeSections> {
     if !import.has_format_9() || import.rows.folder_imported_by(import.project_digest, source) >= Some(import.now) {
         return None;
     }
+    Some(ChangeSections {
+        imported_folder: Some(source),
+        ..empty_note(import)
+    })
+}
+
+/// The command that follows the last file of a source's first import. `None` for a later import, or before format 9.
+pub fn note_of_last_file(import: &Import<'_>) -> Option<ChangeSections> {
+    import.is_first_import().then(|| ChangeSections {
+        compared_folder: Some(import.source.digest()),
+        ..empty_note(import)
+    })
+}
+
+fn empty_note(import: &Import<'_>) -> ChangeSections {
     let scope = Scope {
         project: import.source.project.clone(),
         ..Scope::default()
     };
-    Some(ChangeSections {
-        imported_folder: Some(source),
-        ..empty_command(import.tenant(), scope)
-    })
+    empty_command(import.tenant(), scope)
 }
 
 /// The ID that every site derives for a section with these short digests.

@@ -357,6 +357,36 @@ fn an_erased_section_that_moves_to_another_page_is_held_when_it_changes() {
 }
 
 #[test]
+fn an_erased_section_that_moves_under_another_heading_is_known_by_its_other_sentences() {
+    let days = "# Days\nWe have 25 days.\n";
+    let text = "Call Volkov on 111. The spare key is in the grey box behind the gate.\n";
+    // The old page drops the heading, keeps it, or goes missing.
+    for left in [PETS.to_owned(), format!("# Night\nStay calm.\n{PETS}"), String::new()] {
+        for (is_reversed, is_by_text) in [(false, false), (true, false), (false, true), (true, true)] {
+            let mut shard = Shard::new("wiki");
+            import_both(
+                &mut shard,
+                is_reversed,
+                &format!("# Night\nStay calm. {text}{PETS}"),
+                days,
+            );
+            if is_by_text {
+                shard.erase_text("Volkov");
+            } else {
+                shard.erase(&shard.with("Volkov"));
+            }
+            let moved = format!("{days}# Alarm\n{}", text.replace("111", "444"));
+            let held = import_both(&mut shard, is_reversed, &left, &moved);
+            let case = format!("{left:?}, {is_reversed}, {is_by_text}");
+            assert!(
+                held.contains("444") && !has(&shard, "Volkov") && has(&shard, "25 days"),
+                "{case}"
+            );
+        }
+    }
+}
+
+#[test]
 fn an_erased_row_that_is_copied_alone_is_held_when_it_changes() {
     let mut shard = Shard::new("wiki");
     let first = table(&["Volkov | 111", "Rao | 222"]);

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod example;
+mod exports;
 mod held;
 mod histories;
 mod imports;

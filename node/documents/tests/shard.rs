@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use waggle_documents::{
-    Import, Inventory, MovedSection, PagePlan, PageReport, Release, as_section, note_of_folder, removals,
+    Import, Inventory, MovedSection, PagePlan, PageReport, Release, as_section, note_of_folder, note_of_last_file,
+    removals,
 };
 use waggle_domain::apply::apply;
 use waggle_domain::base::format::FormatVersion;
-use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, PairId, Principal, TenantId};
+use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, PairId, Principal, TenantId, derived_uuid};
 use waggle_domain::base::kind::{Confidence, Kind, Origin, Relationship};
 use waggle_domain::base::scope::{Scope, namespace_of};
 use waggle_domain::base::statement::Statement;
@@ -19,10 +20,12 @@ use waggle_domain::graph::section::SectionLocation;
 use waggle_domain::query::erasure::expiry;
 use waggle_domain::query::erasure::search::{Found, Search};
 use waggle_domain::query::erasure::select::Cursor;
+use waggle_domain::query::export::{Export, ExportKinds, ExportScope};
 use waggle_domain::query::invariant;
 use waggle_domain::state::command::{
     Command, Entry, NewEvidence, NewMemory, Remember, ResolveConflict, StoreLink, UpdateMemory,
 };
+use waggle_domain::state::import::{ImportRecords, ImportStrategy};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::model::Model;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -52,6 +55,8 @@ pub(super) struct Shard {
     /// What has converted the files, and who releases their held text.
     pub(super) reader: &'static str,
     pub(super) release: Release,
+    /// Otherwise the files are single ones, or uploads.
+    pub(super) is_whole_folder: bool,
     model: Model,
     tenant: TenantId,
 }
@@ -83,6 +88,7 @@ impl Shard {
             masked: None,
             reader: "",
             release: Release::Nobody,
+            is_whole_folder: true,
             model: Model::default(),
             tenant: tenant(),
         };
@@ -113,6 +119,29 @@ impl Shard {
             shard.run(remember(section.scope, memory), author());
         }
         shard
+    }
+
+    /// A new tenant that is filled from an export of this one.
+    pub(super) fn exported(&self) -> Self {
+        let mut copy = Self::new(&self.source.name);
+        copy.import_export_of(self);
+        copy
+    }
+
+    pub(super) fn import_export_of(&mut self, other: &Self) {
+        let kinds = ExportKinds {
+            transcripts: true,
+            graph: true,
+            tombstones: true,
+        };
+        let import = ImportRecords {
+            tenant: tenant(),
+            strategy: ImportStrategy::Merge,
+            await_vectors: false,
+            records: Export::new(other.rows(), ExportScope::default(), kinds).collect(),
+        };
+        self.count = self.count.max(other.count);
+        self.run(Command::ImportRecords(Box::new(import)), author());
     }
 
     pub(super) fn rows(&self) -> TenantRows<'_> {
@@ -151,7 +180,7 @@ impl Shard {
 
     pub(super) fn import_at(&mut self, files: &[(&str, &str)], committed_at: Option<Millis>) -> Vec<PageReport> {
         let mut missing = BTreeSet::new();
-        if self.source.is_named() {
+        if self.source.is_named() && self.is_whole_folder {
             missing.extend(Inventory::of(self.rows(), &self.source).pages.into_keys());
             missing.retain(|key| files.iter().all(|(path, _)| self.source.page_of(path) != *key));
         }
@@ -180,6 +209,11 @@ impl Shard {
             }
             reports.push(plan.report);
         }
+        let importer = author();
+        let note = note_of_last_file(&Import::new(self.rows(), &self.source, &importer, self.now()));
+        if let Some(note) = note.filter(|_| self.is_whole_folder) {
+            self.run(Command::ChangeSections(Box::new(note)), author());
+        }
         let mut left = Inventory::of(self.rows(), &self.source).pages;
         let is_awaited = |key: &u64| reports.iter().any(|report| report.renamed_from == Some(*key));
         left.retain(|key, _| missing.contains(key) && !is_awaited(key));
@@ -198,6 +232,9 @@ impl Shard {
         import.missing.clone_from(missing);
         import.moved = moved;
         import.release = self.release;
+        if import.needs_preview(self.is_whole_folder) {
+            import.preview(pages);
+        }
         pages.iter().map(|page| import.plan(page).unwrap()).collect()
     }
 
@@ -340,7 +377,7 @@ impl Shard {
     }
 
     fn note(&self, text: &str) -> NewMemory {
-        let bytes = i128::from(self.count).to_be_bytes();
+        let bytes = derived_uuid(self.now(), &[]);
         NewMemory {
             id: MemoryId::from_bytes(bytes),
             label: text.to_owned(),

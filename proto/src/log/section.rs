@@ -191,6 +191,7 @@ impl Persisted for ChangeSections {
             rows: self.rows.iter().map(row).collect(),
             batch: self.batch,
             imported_folder: self.imported_folder,
+            compared_folder: self.compared_folder,
             is_release: self.is_release,
         }
     }
@@ -211,6 +212,7 @@ impl Persisted for ChangeSections {
             rows,
             batch: m.batch,
             imported_folder: m.imported_folder,
+            compared_folder: m.compared_folder,
             is_release: m.is_release,
         })
     }

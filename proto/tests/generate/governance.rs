@@ -50,6 +50,7 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
     ("erasure_remove_marks", Draw::erase_marks),
     ("erasure_remove_parts", Draw::erase_parts),
     ("change_sections_release", Draw::release_sections),
+    ("change_sections_compared", Draw::compare_folder),
     ("forget_moved", Draw::forget_moved),
     ("federate_note_moves", |draw| {
         draw.federate(|draw| Action::NoteMoves(draw.list(Draw::note_move)))

@@ -63,6 +63,7 @@ impl Draw {
             rows: vec![(key, Some(self.section_row())), (key, None)],
             batch: self.maybe(Self::u64),
             imported_folder: None,
+            compared_folder: None,
             is_release: false,
         }))
     }
@@ -110,6 +111,14 @@ impl Draw {
         };
         change.imported_folder = self.maybe(Self::u64);
         change.is_release = self.flag();
+        Command::ChangeSections(change)
+    }
+
+    pub(super) fn compare_folder(&mut self) -> Command {
+        let Command::ChangeSections(mut change) = self.change_sections() else {
+            panic!("another command");
+        };
+        change.compared_folder = Some(self.u64());
         Command::ChangeSections(change)
     }
 

@@ -4,7 +4,7 @@ use anyhow::Result;
 use serde_json::json;
 use waggle_tests::metrics;
 
-use super::{IMPORT, Office, attempt};
+use super::{ALL, IMPORT, Office, attempt};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_an_administrator_releases_what_may_be_erased_and_is_shown_it_first() -> Result<()> {
@@ -30,6 +30,73 @@ async fn only_an_administrator_releases_what_may_be_erased_and_is_shown_it_first
         assert_eq!(office.everything().await?.contains("Lund"), !is_refused);
     }
     assert!(office.import("wiki").await?["held_pages"].is_null());
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_release_shows_what_an_erased_section_holds_in_the_page_that_it_moves_to() -> Result<()> {
+    let office = Office::start().await?;
+    office.write("wiki/a.md", "# Night\nCall Quist.\n# Day\nAsk the desk.\n")?;
+    office.write("wiki/b.md", "# Pets\nDogs are welcome.\n")?;
+    office.import("wiki").await?;
+    office.erase("--stdin", "Quist").await?;
+    office.write("wiki/a.md", "# Day\nAsk the desk.\n")?;
+    office.write("wiki/b.md", "# Pets\nDogs are welcome.\n# Night\nCall Lund.\n")?;
+    let (code, _, shown) = attempt(office.waggle(&office.ben, &format!("{IMPORT} --release-all --yes wiki"))?).await?;
+    assert!(code == 0 && shown.contains("Call Lund."), "{shown}");
+    assert!(office.everything().await?.contains("Lund"));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_first_import_after_an_export_holds_a_renamed_page_in_any_request() -> Result<()> {
+    let mut office = Office::start().await?;
+    // The client sends 50 files at a time.
+    for number in 0..60 {
+        office.write(&format!("wiki/m{number}.md"), format!("Room {number} is free."))?;
+    }
+    office.write("wiki/a.md", "Call Quist.")?;
+    office.import("wiki").await?;
+    office.erase("--stdin", "Quist").await?;
+    std::fs::rename(office.path("wiki/a.md"), office.path("wiki/z.md"))?;
+    let report = office.import("wiki").await?;
+    assert!(!report.to_string().contains("correction_ended"), "{report}");
+
+    let (_, export) = office.ben.send("GET /api/graph/export?format=json", &json!({})).await?;
+    office.write("all.json", export)?;
+    office
+        .operator
+        .call("POST /api/admin/tenants", json!({"tenant_id": "copy"}))
+        .await?;
+    let key = json!({"tenant_id": "copy", "scopes": ALL});
+    office.ben = office.operator.issue("Ben", key).await?;
+    let (code, _, errors) = attempt(office.waggle(&office.ben, "import all.json")?).await?;
+    assert_eq!(code, 0, "{errors}");
+
+    // Neither a file that cannot be read nor a refused release may end the first import.
+    office.write("wiki/z.md", b"\0\xff\x01\0\0")?;
+    attempt(office.waggle(&office.ben, &format!("{IMPORT} wiki"))?).await?;
+    office.write("wiki/z.md", "Call Quist at night.")?;
+    let writer = office.operator.issue("Cara", json!({"tenant_id": "copy"})).await?;
+    let (code, report, _) = attempt(office.waggle(&writer, &format!("{IMPORT} --release-all --yes wiki"))?).await?;
+    assert_ne!(code, 0, "{report}");
+
+    for options in ["--dry-run wiki", "wiki", "wiki"] {
+        let report = office.import_as(&office.ben, options).await?;
+        let held = json!([{"path": "z.md", "reason": "may_be_erased", "needs_administrator": true}]);
+        assert_eq!(report["held_pages"], held);
+    }
+    office.write("wiki/new.md", "Dogs are welcome.")?;
+    office.import_as(&office.ben, "wiki").await?;
+    let all = office.everything().await?;
+    assert!(all.contains("Dogs") && !all.contains("Quist"));
+
+    let (code, _, shown) = attempt(office.waggle(&office.ben, &format!("{IMPORT} --release-all --yes wiki"))?).await?;
+    assert!(
+        code == 0 && shown.contains("Call Quist at night.") && !shown.contains("m0.md"),
+        "{shown}"
+    );
+    assert!(office.everything().await?.contains("Quist"));
     Ok(())
 }
 

@@ -218,6 +218,21 @@ fn a_row_that_was_edited_and_then_erased_stays_out_when_the_file_changes_it() ->
 
 #[test]
 #[rustfmt::skip]
+fn an_erased_page_that_was_renamed_stays_out_after_an_export() -> Result<()> {
+    holds(1, "
+        1 add_page by=Admin in=depot
+        2 add_page by=Admin in=depot
+        3 erase_text of=2a
+        4 change_page of=2a change-beside
+        5 erase_memory of=2b
+        6 change_page of=2b rename-page
+        7 change_tenant by-export
+        8 change_page of=1a rewrite
+    ")
+}
+
+#[test]
+#[rustfmt::skip]
 fn a_forgotten_section_stays_out_of_another_page_after_an_export() -> Result<()> {
     holds(1, "
         1 add_page by=Ben in=shop

@@ -49,6 +49,7 @@ pub(super) struct Request<'a> {
     pub(super) yes: bool,
     /// The pages whose held text is to be stored.
     pub(super) release: &'a [String],
+    pub(super) release_all: bool,
     /// The page that a single file becomes.
     pub(super) page: Option<&'a str>,
     /// Those of [`FURTHER_KINDS`] that a folder's files may have.
@@ -92,9 +93,10 @@ pub(super) fn import(
         support,
         options,
         released: BTreeSet::new(),
+        has_all_files: !chosen.skipped.has_unstored(),
     };
     let files = Vec::from_iter(&chosen.pages);
-    sender.released = release::confirm(&sender, &files, client)?;
+    sender.released = release::confirm(&sender, &files, &stored, client)?;
     sender.confirm(&files, &stored)?;
     let moved = sender.moved_sections(&files, &stored)?;
     sender.send(&files, &moved, &mut tally)?;
@@ -103,7 +105,11 @@ pub(super) fn import(
         progress.step("moving missing pages to the trash", None);
         sources.remove(&Vec::from_iter(missing.pages.keys().cloned()), &mut tally.batch)?;
     }
-    for key in &stored.corrected {
+    for key in stored
+        .corrected
+        .iter()
+        .filter(|key| !stored.only_guarded.contains(*key))
+    {
         if let Some((path, _)) = missing.pages.get(key) {
             tally.add_removed_correction(path);
         }
@@ -177,6 +183,8 @@ struct Sender<'a> {
     options: Value,
     /// The paths of the pages whose held text is stored.
     released: BTreeSet<String>,
+    /// No file or folder with text was left out because it could not be opened.
+    has_all_files: bool,
 }
 
 impl Sender<'_> {
@@ -240,55 +248,60 @@ impl Sender<'_> {
     }
 
     fn send(&self, files: &[&File], moved: &[Value], tally: &mut Tally) -> Result<()> {
-        let Self {
-            request,
-            sources,
-            missing,
-            progress,
-            ..
-        } = self;
         let doing = if tally.dry_run { "comparing" } else { "importing" };
         let mut batch = Vec::new();
         let mut bytes = 0;
         for (number, file) in files.iter().enumerate() {
-            progress.step(&format!("{doing} page {} of {}", number + 1, files.len()), None);
-            match file.read() {
-                Ok(read) => {
-                    tally.add_read(&file.path, &read);
-                    let text = read.text;
-                    bytes += text.len();
-                    let mut sent = json!({"path": file.path, "text": text, "committed_at": file.committed_at});
-                    if self.support == Support::HeldText {
-                        sent["reader"] = json!(convert::reader(&file.path));
-                        sent["release"] = json!(self.released.contains(&file.path));
-                    }
-                    batch.push(sent);
+            self.progress
+                .step(&format!("{doing} page {} of {}", number + 1, files.len()), None);
+            let read = match file.read() {
+                Ok(read) => read,
+                Err(error) => {
+                    tally.add_unread(&file.path, &error);
+                    continue;
                 }
-                Err(error) => tally.add_unread(&file.path, &error),
-            }
-            let is_full = batch.len() >= FILES_ENOUGH || bytes >= BYTES_ENOUGH || number + 1 == files.len();
-            if is_full && !batch.is_empty() {
-                let mut body = json!({
-                    "files": std::mem::take(&mut batch),
-                    "missing": missing.keys,
-                    "modified_at": request.modified_at.map(|at| at.to_string()),
-                    "batch": tally.batch,
-                    "moved": moved,
-                    "dry_run": tally.dry_run,
-                });
-                for (name, value) in self.options.as_object().into_iter().flatten() {
-                    body[name] = value.clone();
-                }
-                let imported = sources.import(body).inspect_err(|_| {
-                    if tally.has_new_text() {
-                        print_error("Some pages were imported. Run this again to go on.");
-                    }
-                })?;
-                tally.add_pages(&imported)?;
+            };
+            // A full batch waits for the next readable file, so that the last request is known as such.
+            if batch.len() >= FILES_ENOUGH || bytes >= BYTES_ENOUGH {
+                self.send_batch(&std::mem::take(&mut batch), false, moved, tally)?;
                 bytes = 0;
             }
+            tally.add_read(&file.path, &read);
+            bytes += read.text.len();
+            let mut sent = json!({"path": file.path, "text": read.text, "committed_at": file.committed_at});
+            if self.support == Support::HeldText {
+                sent["reader"] = json!(convert::reader(&file.path));
+                sent["release"] = json!(self.released.contains(&file.path));
+            }
+            batch.push(sent);
         }
-        Ok(())
+        if batch.is_empty() {
+            return Ok(());
+        }
+        self.send_batch(&batch, self.has_all_files && !tally.has_failed_page(), moved, tally)
+    }
+
+    fn send_batch(&self, files: &[Value], ends_folder: bool, moved: &[Value], tally: &mut Tally) -> Result<()> {
+        let mut body = json!({
+            "files": files,
+            "missing": self.missing.keys,
+            "modified_at": self.request.modified_at.map(|at| at.to_string()),
+            "batch": tally.batch,
+            "moved": moved,
+            "dry_run": tally.dry_run,
+        });
+        for (name, value) in self.options.as_object().into_iter().flatten() {
+            body[name] = value.clone();
+        }
+        if self.support == Support::HeldText {
+            body["ends_folder"] = json!(ends_folder);
+        }
+        let imported = self.sources.import(body).inspect_err(|_| {
+            if tally.has_new_text() {
+                print_error("Some pages were imported. Run this again to go on.");
+            }
+        })?;
+        tally.add_pages(&imported)
     }
 }
 

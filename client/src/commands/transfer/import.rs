@@ -36,7 +36,7 @@ pub(super) const UNKNOWN_FORMAT: &str = "the format was not recognised; `waggle 
 const NO_CONVERSATION: &str = "--session-id is for conversations, and this file contains memories";
 
 #[derive(clap::Args)]
-#[command(group = clap::ArgGroup::new("asks").args(["find_logs", "source", "release"]).multiple(true))]
+#[command(group = clap::ArgGroup::new("asks").args(["find_logs", "source", "release", "release_all"]).multiple(true))]
 pub struct Import {
     /// A file that `waggle export` or the original Waggle wrote; a Markdown note or vault (folder or ZIP); an export of mem0,
     /// ai-memory, Letta or the MCP memory server; a log of Claude Code, Codex, Gemini CLI, Cursor, Pi, Cline, OpenCode,
@@ -65,6 +65,9 @@ pub struct Import {
     /// Show the held text of this page, and then import it too. Can be repeated.
     #[arg(long, value_name = "PAGE", requires = "documents")]
     release: Vec<String>,
+    /// The same for every page that has held text.
+    #[arg(long, requires = "documents", conflicts_with = "release")]
+    release_all: bool,
     /// The path in the source at which a single file is stored, whatever page is there.
     #[arg(long, value_name = "PATH", requires = "source")]
     page: Option<String>,
@@ -247,7 +250,7 @@ fn import_path(path: &Path, args: Import, client: &Client) -> Result<Value> {
 
 fn import_documents(path: &Path, args: &Import, client: &Client) -> Result<Value> {
     if args.session_id.is_some() || args.has_options_for_memories() {
-        return usage("documents take only --project, --source, --page, --release, --yes and --dry-run");
+        return usage("documents take only --project, --source, --page, --release, --release-all, --yes and --dry-run");
     }
     let request = documents::Request {
         path,
@@ -260,6 +263,7 @@ fn import_documents(path: &Path, args: &Import, client: &Client) -> Result<Value
         dry_run: args.how.dry_run,
         yes: args.yes,
         release: &args.release,
+        release_all: args.release_all,
         page: args.page.as_deref(),
         kinds: &args.include,
     };

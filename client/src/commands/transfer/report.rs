@@ -85,7 +85,12 @@ fn of_source(report: &Value) -> String {
     let mut lines = Vec::new();
     lines.extend(listed("removed_pages").map(|path| format!("to the trash: {}", cell(path))));
     lines.extend(listed("returned_pages").map(|path| format!("back from the trash: {}", cell(path))));
-    lines.extend(listed("released_pages").map(|page| format!("released: {}", cell(&page["path"]))));
+    let released = if report["dry_run"] == true {
+        "would release"
+    } else {
+        "released"
+    };
+    lines.extend(listed("released_pages").map(|page| format!("{released}: {}", cell(&page["path"]))));
     // A page that returns from the trash under another name is listed above.
     for page in listed("renamed_pages").filter(|page| page["from"].is_string()) {
         lines.push(format!("renamed: {} to {}", cell(&page["from"]), cell(&page["to"])));

@@ -6,9 +6,11 @@ use crate::base::format::FormatVersion;
 use crate::base::id::MemoryId;
 use crate::base::removal_flag::RemovalFlag;
 use crate::federation::RecordKey;
-use crate::graph::memory::Memory;
+use crate::graph::memory::{Memory, Tombstone};
 use crate::graph::removal::{RemovalCause, RemovalKey};
-use crate::graph::section::{ErasedParts, Presence, SectionKey, SectionLocation, SectionRecord, SectionRow};
+use crate::graph::section::{
+    ErasedParts, Presence, SectionKey, SectionLocation, SectionRecord, SectionRow, may_be_section, project_digest,
+};
 use crate::state::recovery::RemovalRow;
 use crate::state::tables::{Row, TenantKey};
 
@@ -104,6 +106,27 @@ pub(in crate::apply) fn note_guards_changed(tx: &mut Transaction<'_>) {
     }
 }
 
+/// It may be that of an erased section, for which an export has no row.
+pub(in crate::apply) fn note_imported_tombstone(tx: &mut Transaction<'_>, id: MemoryId, tombstone: &Tombstone) {
+    if tx.format < FormatVersion::NINTH {
+        return;
+    }
+    note_guards_changed(tx);
+    if let Some(of) = tombstone.of.as_ref().filter(|of| may_be_section(id, of)) {
+        let key = RemovalKey::OrphanImported(project_digest(&of.scope.project_key()));
+        removal::put(tx, key, RemovalRow::Time(tx.now));
+    }
+}
+
+/// Whatever the source's folder has of removed sections now has rows.
+pub(in crate::apply) fn note_folder_compared(tx: &mut Transaction<'_>, project: u64, source: u64) {
+    removal::put(
+        tx,
+        RemovalKey::FolderCompared(project, source),
+        RemovalRow::Time(tx.now),
+    );
+}
+
 /// The memory may be a section, of which the peer's erasure need not bring marks.
 pub(in crate::apply) fn note_peers_erasure(tx: &mut Transaction<'_>, id: MemoryId) {
     if tx.format < FormatVersion::NINTH {
@@ -167,6 +190,10 @@ pub(in crate::apply) fn restore(tx: &mut Transaction<'_>, record: &SectionRecord
     }
     if let Some(parts) = &record.parts {
         mark_parts(tx, parts);
+    }
+    // Only an import writes long digests. Unlike an export, the backup then has a row for all that the folder must keep out.
+    if !record.row.digests.is_empty() {
+        note_folder_compared(tx, record.key.project, record.key.source);
     }
     put(tx, record.key, Some(&record.row));
 }

@@ -12,14 +12,12 @@ use crate::governance::erasure::{Contribution, Target};
 use crate::graph::attributes::{extension, facts, tags};
 use crate::graph::memory::Memory;
 use crate::graph::section::{
-    ErasedParts, SectionLocation, digests, is_keeper, mark_of_erased_text, project_digest, sentences, wording_of,
+    DISTINCT_BYTES_MIN, ErasedParts, SectionLocation, digests, is_keeper, mark_of_erased_text, project_digest,
+    sentences, wording_of,
 };
 use crate::query::ownership::Sources;
 use crate::query::tenant_restore::walk;
 use crate::state::tables::typed::TenantRows;
-
-/// A shorter earlier version, such as a template's "To be decided", may be that of many sections.
-const DISTINCT_BYTES_MIN: usize = 40;
 
 /// Whether a memory is a section of a source that belongs to its project.
 pub(super) fn belongs_to_project(rows: TenantRows<'_>, sources: &Sources) -> bool {

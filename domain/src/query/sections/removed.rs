@@ -68,6 +68,18 @@ impl TenantRows<'_> {
         self.time_at(RemovalKey::GuardsChanged)
     }
 
+    /// When an export last brought a tombstone that may be that of a project's section. It is 0 if none has.
+    #[doc(hidden)]
+    pub fn orphan_imported_at(&self, project: u64) -> Millis {
+        self.time_at(RemovalKey::OrphanImported(project))
+    }
+
+    /// When a source's first import ended. It is 0 if none has.
+    #[doc(hidden)]
+    pub fn folder_compared_at(&self, project: u64, source: u64) -> Millis {
+        self.time_at(RemovalKey::FolderCompared(project, source))
+    }
+
     /// A time that is not before the last import of a source's whole folder, if there was one. The arguments are digests.
     #[doc(hidden)]
     pub fn folder_imported_by(&self, project: u64, source: u64) -> Option<Millis> {

@@ -22,7 +22,7 @@
 // a8da51e2adab05ec get_usage
 // 36e5796aca0943e3 handoff
 // 31c60d886e0a077f import_file
-// 2ad9363fed2a1bff import_pages
+// 5a4c7cb9c867f58f import_pages
 // 76f46d2938b57763 invite
 // 9b89de51a2cd7c52 list_approvals
 // 82b081c8a62db1c7 list_audit_events
@@ -36,7 +36,7 @@
 // fd874897548aa35e list_keys
 // 02dd7aa1396b5752 list_names
 // 12bde311c6283b01 list_own_projects
-// c5802aceb512aa9f list_pages
+// 6f4b6687c6a09281 list_pages
 // c0d66f2059a5026e list_people
 // 358860718f316a97 list_projects
 // daac8d8de6a5d43d list_sections
@@ -1882,6 +1882,7 @@ export interface components {
             corrected?: string[];
             gone: string[];
             nothing_to_take_over?: boolean;
+            only_guarded?: string[];
             pages: components["schemas"]["StoredPage"][];
             pending_vectors: number;
             unnamed_pages?: number;
@@ -3844,6 +3845,7 @@ export interface operations {
                 "application/json": {
                     batch?: number | null;
                     dry_run?: boolean;
+                    ends_folder?: boolean;
                     files: {
                         committed_at?: string | null;
                         path: string;

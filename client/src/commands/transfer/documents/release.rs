@@ -1,4 +1,4 @@
-//! `--release`: shows the text that an import would hold, and asks before it is stored.
+//! `--release` and `--release-all`: shows the text that an import would hold, and asks before it is stored.
 
 use std::collections::BTreeSet;
 use std::io::IsTerminal as _;
@@ -9,11 +9,17 @@ use super::Sender;
 use super::choose::File;
 use super::paths::composed;
 use crate::client::Client;
+use crate::commands::source::Pages;
 use crate::failure::{self, Failure};
 use crate::output::{agrees, print_error};
 
 /// Returns the paths of the pages to release.
-pub(super) fn confirm(sender: &Sender<'_>, files: &[&File], client: &Client) -> Result<BTreeSet<String>> {
+pub(super) fn confirm(
+    sender: &Sender<'_>,
+    files: &[&File],
+    stored: &Pages,
+    client: &Client,
+) -> Result<BTreeSet<String>> {
     let request = sender.request;
     let mut named = Vec::new();
     for page in request.release {
@@ -26,16 +32,22 @@ pub(super) fn confirm(sender: &Sender<'_>, files: &[&File], client: &Client) -> 
         };
         named.push(*file);
     }
+    if request.release_all {
+        named = files.to_vec();
+    }
     if named.is_empty() {
         return Ok(BTreeSet::new());
     }
-    let held = sender.dry_run(&named, &[])?.held;
+    // An erased section that has moved here holds text too, which must be shown before it is stored.
+    let moved = sender.moved_sections(files, stored)?;
+    let held = sender.dry_run(&named, &moved)?.held;
     sender.progress.step("", None);
     // The log of a CI job has other readers than the project.
     let may_show =
         std::io::stderr().is_terminal() || client.me().is_ok_and(|me| !me.restricts(&request.source.project));
     for file in named {
         match held.get(&file.path) {
+            None if request.release_all => {}
             None => print_error(&format!("note: nothing of {} is held", file.path)),
             Some(page) if page.text.is_empty() => print_error(&format!(
                 "note: {} has no new text; a release ends those of its corrections that are not found again",

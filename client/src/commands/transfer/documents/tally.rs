@@ -107,6 +107,11 @@ impl Tally {
         !self.dry_run && self.pages > 0 && self.count("nodes_created") + self.count("nodes_updated") > 0
     }
 
+    /// Whether a file with text could not be read, was refused, or is held whole.
+    pub(super) fn has_failed_page(&self) -> bool {
+        self.skipped.has_unstored() || self.held.values().any(|held| held.keeps_page)
+    }
+
     /// Whether another file continues a missing page, which must then not go to the trash.
     pub(super) fn continues(&self, key: &str) -> bool {
         self.renamed.contains_key(key) || self.awaited.contains(key)

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use waggle_documents::{Import, MovedSection, PagePlan, Release, copies, note_of_folder, plan_page};
+use waggle_documents::{Import, MovedSection, PagePlan, Release, copies, note_of_folder, note_of_last_file, plan_page};
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::scope::namespace_of;
 use waggle_domain::base::time::Millis;
@@ -81,7 +81,6 @@ async fn plan(
     let author = call.principal.clone();
     call.with_access(ReadAccess::WholeTenant)
         .read(move |engine, rows| {
-            let deadline = Instant::now() + STEP_TIME;
             let now = engine.now(rows);
             let namespace = namespace_of(&source.project);
             if is_masked(engine, &policies, &namespace, &source.name)? {
@@ -114,6 +113,15 @@ async fn plan(
                     .filter(|_| request.is_whole_folder)
                     .filter_map(note_of_folder),
             );
+            let needs_preview = |import: &Import<'_>| import.needs_preview(request.is_whole_folder);
+            if !request.only_screens && imports.iter().any(needs_preview) {
+                let files = request.files.iter().filter(|file| !is_draft(&file.path, &file.text));
+                let pages = Vec::from_iter(files.flat_map(|file| read(engine, &policies, &namespace, file, now)));
+                for import in &mut imports {
+                    import.preview(&pages);
+                }
+            }
+            let deadline = Instant::now() + STEP_TIME;
             let mut planned = Vec::new();
             for file in &request.files {
                 if request.only_screens {
@@ -156,6 +164,12 @@ async fn plan(
             }
             if let Some((_, commands)) = planned.first_mut() {
                 commands.extend(notes);
+            }
+            // If a page was not compared, the next import must still count as the first.
+            let accepted = planned.iter().filter(|(result, _)| result.is_compared()).count();
+            let is_complete = request.is_whole_folder && request.ends_folder && accepted == request.files.len();
+            if let Some((_, commands)) = planned.last_mut().filter(|_| is_complete) {
+                commands.extend(imports.iter().filter_map(note_of_last_file));
             }
             Ok(planned)
         })

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use waggle_documents::{Inventory, corrected_pages, sources};
+use waggle_documents::{ChangedPages, Inventory, sources};
 use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::section::SectionLocation;
@@ -41,7 +41,9 @@ pub(in crate::rpc) async fn handle(
             (Some(_), None) if request.lists_pages => {
                 let mut reply = pages_of(rows, Inventory::of(rows, &source));
                 if source.is_named() && !source.folder.is_empty() {
-                    reply.corrected.extend(corrected_pages(rows, &source, engine.now(rows)));
+                    let changed = ChangedPages::of(rows, &source, engine.now(rows));
+                    reply.corrected.extend(&changed.corrected | &changed.guarded);
+                    reply.only_guarded.extend(&changed.guarded - &changed.corrected);
                 }
                 reply
             }
