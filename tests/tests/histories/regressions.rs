@@ -233,6 +233,18 @@ fn an_erased_page_that_was_renamed_stays_out_after_an_export() -> Result<()> {
 
 #[test]
 #[rustfmt::skip]
+fn a_correction_returns_from_the_trash_in_another_page_beside_personal_memory() -> Result<()> {
+    holds(1, "
+        1 store by=Ana in=depot rule personal
+        2 add_page by=Admin in=shop
+        3 edit by=Ana of=2a
+        4 remove_source by=Bot of=2b
+        5 change_page by=Admin of=2a move-section
+    ")
+}
+
+#[test]
+#[rustfmt::skip]
 fn a_forgotten_section_stays_out_of_another_page_after_an_export() -> Result<()> {
     holds(1, "
         1 add_page by=Ben in=shop

@@ -12,17 +12,33 @@ use waggle_formats::vault::documents::Source;
 use waggle_proto::wire::list_sources_reply::{Page, Source as Listed};
 use waggle_proto::wire::{self, ListSourcesReply, ListSourcesRequest};
 
-use crate::call::Call;
+use crate::call::{Call, ReadAccess};
 use crate::engine::Engine;
 use crate::error::CallError;
 
 pub(in crate::rpc) async fn handle(
     engine: &Arc<Engine>,
-    request: ListSourcesRequest,
+    mut request: ListSourcesRequest,
 ) -> Result<ListSourcesReply, CallError> {
-    let call = Call::new(engine, request.context)?;
-    let source = super::source_of(&call, request.source)?;
+    let call = Call::new(engine, request.context.take())?;
+    let source = super::source_of(&call, request.source.take())?;
     call.linearize().await?;
+    let lists_all = request.lists_pages && request.page.is_none() && request.path.is_empty() && !request.is_sample;
+    let mut reply = list(&call, source.clone(), request).await?;
+    // Only a caller who reads the project is told of any page.
+    if lists_all && source.is_named() && !source.folder.is_empty() && !reply.pages.is_empty() {
+        // Once the tenant has anything private, the caller's view lacks the trash, where a removed page keeps its corrections.
+        let changed = call
+            .with_access(ReadAccess::WholeTenant)
+            .read(move |engine, rows| Ok(ChangedPages::of(rows, &source, engine.now(rows))))
+            .await?;
+        reply.corrected.extend(&changed.corrected | &changed.guarded);
+        reply.only_guarded.extend(&changed.guarded - &changed.corrected);
+    }
+    Ok(reply)
+}
+
+async fn list(call: &Call, source: Source, request: ListSourcesRequest) -> Result<ListSourcesReply, CallError> {
     let is_end_user = call.rights.viewer.end_user.is_some();
     call.read(move |engine, rows| {
         let mut keys = match name_key(&source.project) {
@@ -38,15 +54,7 @@ pub(in crate::rpc) async fn handle(
                 pages_of(rows, Inventory::of_path(rows, &source, &request.path))
             }
             (Some(_), None) if request.is_sample => pages_of(rows, Inventory::sample(rows, &source)),
-            (Some(_), None) if request.lists_pages => {
-                let mut reply = pages_of(rows, Inventory::of(rows, &source));
-                if source.is_named() && !source.folder.is_empty() {
-                    let changed = ChangedPages::of(rows, &source, engine.now(rows));
-                    reply.corrected.extend(&changed.corrected | &changed.guarded);
-                    reply.only_guarded.extend(&changed.guarded - &changed.corrected);
-                }
-                reply
-            }
+            (Some(_), None) if request.lists_pages => pages_of(rows, Inventory::of(rows, &source)),
             // A first import makes its project. Without this answer, each of its requests would survey what the earlier ones stored.
             (None, None) if request.lists_pages && !is_end_user => ListSourcesReply {
                 has_nothing_to_take_over: source.is_named() && !source.folder.is_empty(),
