@@ -69,7 +69,12 @@ pub(super) fn delete(history: &mut History, step: &Step) -> Result<()> {
 /// An exchange takes along the note that was extracted from it.
 fn remove_exchange(model: &mut Model, exchange: &str) {
     model.mark(|one| one.item == exchange, Fate::Deleted, None);
-    let words = Vec::from_iter(model.of_item(exchange).into_iter().map(|said| said.word));
+    let mut words = Vec::from_iter(model.of_item(exchange).into_iter().map(|said| said.word));
+    for note in &model.statements {
+        if note.extracted_from.as_deref() == Some(exchange) {
+            words.extend(model.of_item(&note.item).into_iter().map(|wording| wording.word));
+        }
+    }
     let elsewhere = model
         .statements
         .iter()
@@ -137,6 +142,11 @@ pub(super) fn clear_project(history: &mut History, step: &Step) -> Result<()> {
     Ok(())
 }
 
+fn is_rewritten_since(section: &Statement, step: u32) -> bool {
+    let is_rewrite = |mark: &Mark| mark.fate == Fate::Reworded && mark.step > step && mark.doubt.is_some();
+    section.marks.iter().any(is_rewrite)
+}
+
 pub(super) fn undo(history: &mut History, step: &Step) -> Result<()> {
     let number = step.target.as_deref().unwrap_or_default().parse()?;
     let (who, batch) = history.batches.remove(&number).context(DoesNotApply)?;
@@ -146,11 +156,17 @@ pub(super) fn undo(history: &mut History, step: &Step) -> Result<()> {
     applies_if(removed.iter().all(|one| model.writes(who, one.home)))?;
     let said = removed.iter().filter(|one| one.form == Form::Said);
     let words = Vec::from_iter(said.map(|one| one.word.clone()));
+    let exchanges = Vec::from_iter(removed.iter().map(|one| Some(one.item.clone())));
     let private = removed
         .iter()
         .filter(|one| one.form != Form::Said && model.is_private(one.home));
     let private_items = Vec::from_iter(private.map(|one| one.item.clone()));
     history.call(who, "POST /api/trash/restore", &json!({"batch": batch}))?;
+    // The file's later text was stored anew while the section was in the trash, so there are two memories now.
+    history.model.change(
+        |one| one.form == Form::Section && one.marks.iter().any(is_its) && is_rewritten_since(one, number),
+        |one| one.item = format!("{} restored", one.name),
+    );
     history.model.undo(number);
     let tells_of_private = |mark: &Mark| {
         mark.depends_on
@@ -163,13 +179,24 @@ pub(super) fn undo(history: &mut History, step: &Step) -> Result<()> {
         Some("the words of a note that has become private may stay hidden after an undo"),
     );
     let why =
-        "an exchange returns with the note that was extracted from it, which may repeat one that was deleted since";
+        "an exchange returns with the note that was extracted from it, which may repeat one that was changed since";
     history.model.change(
         |one| one.form == Form::Note && one.extracted_from.is_none() && words.contains(&one.word),
         |one| {
             for mark in &mut one.marks {
-                if matches!(mark.fate, Fate::Deleted | Fate::Cleared) && mark.step > number {
+                let is_change = matches!(mark.fate, Fate::Deleted | Fate::Cleared | Fate::Reworded | Fate::Ended);
+                if is_change && mark.step > number {
                     mark.doubt = Some(why);
+                }
+            }
+        },
+    );
+    history.model.change(
+        |one| exchanges.contains(&one.extracted_from),
+        |one| {
+            for mark in &mut one.marks {
+                if mark.fate == Fate::Cleared && mark.step > number {
+                    mark.doubt = Some("a note that a later clear took returns with the exchange that it came from");
                 }
             }
         },

@@ -72,8 +72,9 @@ impl History {
             self.model
                 .change(is_concerned, |one| one.doubt_marks(&[Fate::Reworded, Fate::Ended], why));
         }
-        // A move changes no text, so it contests nothing.
-        if step.operation.name == "move" {
+        // A move changes no text, so it contests nothing, unless it brings a note that the other site never had.
+        let is_local = |one: &Statement| is_concerned(one) && !CROSSING.contains(&one.home);
+        if step.operation.name == "move" && !self.model.statements.iter().any(is_local) {
             return Ok(());
         }
         let site = match step.operation.name {

@@ -68,8 +68,32 @@ fn leave_source(model: &mut Model, item: &str) {
     model.add_mark(|one| items[1..].contains(&one.item), &mark);
 }
 
+/// A rollback gives a wording that is later than its backup both of these marks.
+fn is_reverted(wording: &Statement) -> bool {
+    let is_cleared_in = |step: u32| {
+        wording
+            .marks
+            .iter()
+            .any(|mark| mark.fate == Fate::Cleared && mark.step == step)
+    };
+    wording
+        .marks
+        .iter()
+        .any(|mark| mark.fate == Fate::Reworded && is_cleared_in(mark.step))
+}
+
 /// Importing a page asks for it again, unless a person has deleted or erased that very section.
-fn return_to_source(model: &mut Model, item: &str) {
+fn return_to_source(model: &mut Model, filed: &Statement) {
+    let item = filed.item.as_str();
+    if model.named(&filed.name).is_some_and(is_reverted) {
+        let why = "a rollback has reverted the file's change, which the next import makes again";
+        let items = with_corrections(model, item);
+        model.mark(
+            |one| items.contains(&one.item) && one.name != filed.name,
+            Fate::Expired,
+            Some(why),
+        );
+    }
     let is_cleared = |mark: &Mark| mark.fate == Fate::Cleared;
     let removals = Vec::from_iter(
         model
@@ -96,6 +120,29 @@ fn import(history: &mut History, step: &Step, project: Home, folder: Folder) -> 
 
 fn is_made_in(steps: &Range<u32>, statement: &Statement) -> bool {
     statement.steps.first().is_some_and(|first| steps.contains(first))
+}
+
+/// Marks reach only the sites that had the section. The other one gets its ID, which covers the path and the text.
+fn note_bare_tombstones(history: &mut History, step: &Step, folder: &Folder) {
+    for section in &folder.0 {
+        let Some(one) = history.model.named(&section.statement.name) else {
+            continue;
+        };
+        let is_unchanged = one.steps.first().is_some_and(|first| {
+            section.page == format!("page-{first}.md") && section.room == *first && one.name == one.item
+        });
+        let came_and_went = |steps: &Range<u32>| {
+            let is_erasure = |mark: &Mark| mark.fate == Fate::Erased && steps.contains(&mark.step);
+            is_made_in(steps, one) && one.marks.iter().any(is_erasure)
+        };
+        if !is_unchanged && site_of(one.author) != site_of(step.who) && history.outages.iter().any(came_and_went) {
+            let why = "a site that never had an erased section does not know it under another path, or with other text";
+            history.model.change(
+                |one| one.name == section.statement.name,
+                |one| one.doubt_marks(&[Fate::Erased], why),
+            );
+        }
+    }
 }
 
 /// An import may hold a page's text only if something may have been erased. Nobody then knows whether that text is there.
@@ -147,7 +194,7 @@ fn import_with(history: &mut History, step: &Step, project: Home, folder: Folder
         model.change(|one| one.item == statement.item, |_| {});
         match is_dropped {
             true => leave_source(model, &statement.item),
-            false => return_to_source(model, &statement.item),
+            false => return_to_source(model, statement),
         }
     }
     if let Some(steps) = history.outages.last().filter(|_| history.outage.is_some()) {
@@ -156,6 +203,7 @@ fn import_with(history: &mut History, step: &Step, project: Home, folder: Folder
             |one: &Statement| folder.has(one) && is_made_in(steps, one) && site_of(one.author) != site_of(step.who);
         model.change(is_unknown, |one| one.doubt_marks(&[Fate::Erased], why));
     }
+    note_bare_tombstones(history, step, &folder);
     note_held(history, &folder, &printed)?;
     history.folders.insert(project, folder);
     Ok(())

@@ -4,9 +4,9 @@ use anyhow::{Context, Result};
 use serde_json::json;
 use waggle_tests::site::eventually;
 
-use super::{access, conversations};
+use super::{access, conversations, removal};
 use crate::history::{DoesNotApply, History, applies_if};
-use crate::model::{ADMIN, Fate, Form, Mark, PATTERN, SERVICE, Statement, Who, is_personal};
+use crate::model::{ADMIN, Fate, Form, Mark, PATTERN, REPOSITORY, SERVICE, Statement, Who, is_personal};
 use crate::step::Step;
 
 const RETENTION_DAYS: i64 = 10;
@@ -37,9 +37,9 @@ pub(super) fn import_export(history: &mut History, _: &Step) -> Result<()> {
     import(history, who, file)
 }
 
-fn operate(history: &History, words: &str) -> Result<()> {
+fn operate(history: &History, words: &str) -> Result<String> {
     let words = format!("backup {words} --tenant {}", history.tenant);
-    history.servers.command(&history.servers.operator(0)?, &words).map(drop)
+    history.servers.command(&history.servers.operator(0)?, &words)
 }
 
 pub(super) fn back_up(history: &mut History, _: &Step) -> Result<()> {
@@ -115,7 +115,11 @@ pub(super) fn change_tenant(history: &mut History, step: &Step) -> Result<()> {
     let mut file = None;
     if step.has("by-backup") {
         back_up(history, step)?;
-        operate(history, &format!("restore-tenant --from backups --into {tenant}"))?;
+        let printed = operate(history, &format!("restore-tenant --from backups --into {tenant}"))?;
+        // A repository that is listed beside its pattern needs its own members in the copy, as the command says.
+        if printed.contains(&format!("\"{REPOSITORY}\" has no members")) {
+            access::copy_pattern(history);
+        }
     } else {
         file = Some(export_by(history, SERVICE)?);
         let operator = history.servers.operator(0)?;
@@ -151,6 +155,8 @@ fn enter(history: &mut History, file: Option<String>) -> Result<()> {
     let stays = |one: &Statement| is_personal(one.home) || file.is_some() && before.is_private(one.home);
     history.model.change(stays, |one| one.marks = vec![left_behind.clone()]);
     history.model.change(|_| true, |one| one.author = "");
+    // Neither a backup's copy nor an export has the trash.
+    removal::purge(&mut history.model);
     history.batches.clear();
     history.handled.clear();
     history.export = None;
@@ -199,7 +205,7 @@ pub(super) fn wait(history: &mut History, _: &Step) -> Result<()> {
         // A job empties the trash at a moment of its own.
         history.batches.clear();
         history.call(ADMIN, "POST /api/trash/empty", &json!({"confirm": true}))?;
-        super::removal::purge(&mut history.model);
+        removal::purge(&mut history.model);
     }
     Ok(())
 }
