@@ -15,6 +15,7 @@ pub(crate) const REMOTE: &str = "Kei";
 pub(crate) const CROSSING: [&str; 2] = ["shop", "depot"];
 pub(crate) const REPOSITORY: &str = "acme/api";
 pub(crate) const PATTERN: &str = "acme/*";
+pub(crate) const CONTESTED: &str = "both sites changed it without knowing of the other, and either may win";
 
 pub(crate) type Who = &'static str;
 /// A project, or the person whose personal memory it is.
@@ -212,6 +213,9 @@ impl Model {
     /// Takes back what one step did.
     pub(crate) fn undo(&mut self, step: u32) {
         let is_undone = |mark: &Mark| mark.step == step && matches!(mark.fate, Fate::Deleted | Fate::Cleared);
+        let is_contested = |mark: &Mark| is_undone(mark) && mark.doubt == Some(CONTESTED);
+        let why = "a deletion beats the other site's edit, which its own trash never had";
+        self.mark(|one| one.marks.iter().any(is_contested), Fate::Expired, Some(why));
         self.change(
             |one| one.marks.iter().any(|mark| mark.step == step),
             |one| {

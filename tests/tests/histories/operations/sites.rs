@@ -8,7 +8,7 @@ use waggle_tests::company::text;
 use waggle_tests::site::eventually;
 
 use crate::history::{History, applies_if, site_of};
-use crate::model::{ADMIN, CROSSING, Fate, PATTERN, Statement};
+use crate::model::{ADMIN, CONTESTED, CROSSING, Fate, PATTERN, Statement};
 use crate::step::Step;
 
 /// The name by which each site knows the other.
@@ -95,14 +95,14 @@ impl History {
                 contested.insert(statement.word.clone());
             }
         }
-        let why = "both sites changed it without knowing of the other, and either may win";
         let all = self.model.statements.iter().filter(|one| contested.contains(&one.word));
         let items = BTreeSet::from_iter(all.map(|one| one.item.clone()));
         let is_contested =
             |one: &Statement| items.contains(&one.item) || one.steps.contains(&step.number) && !items.is_empty();
         let fates = [Fate::Reworded, Fate::Ended, Fate::Hidden, Fate::Deleted, Fate::Cleared];
-        self.model.change(is_contested, |one| one.doubt_marks(&fates, why));
-        self.model.mark(is_contested, Fate::Deleted, Some(why));
+        self.model
+            .change(is_contested, |one| one.doubt_marks(&fates, CONTESTED));
+        self.model.mark(is_contested, Fate::Deleted, Some(CONTESTED));
         Ok(())
     }
 }
