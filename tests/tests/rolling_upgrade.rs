@@ -154,6 +154,50 @@ async fn an_unfinished_upgrade_rolls_back_with_what_was_done_meanwhile() -> Resu
     cluster.stop()
 }
 
+/// This release has the format of the last one, so a single server can go back although it finalises by itself.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_last_release_opens_a_directory_that_this_one_has_written() -> Result<()> {
+    let released = PathBuf::from(std::env::var_os("WAGGLE_OLD_BIN").context("run `make test-upgrade`")?);
+    let folder = tempfile::tempdir()?;
+    let data = folder.path().join("data");
+    let dev = Dev::start_with(&data, &[])?;
+    let company = Company::start(&dev).await?;
+    edit(
+        &company.hana,
+        json!({"action": "rename", "name": "hr", "new_name": "staff"}),
+    )
+    .await?;
+    company.hana.store("staff", "The welders get a raise").await?;
+    std::fs::create_dir(folder.path().join("wiki"))?;
+    let page = "# Travel\n\nTrains are second class.\n\n# Safe\n\nThe safe opens with zq4711.\n";
+    std::fs::write(folder.path().join("wiki/office.md"), page)?;
+    for arguments in [
+        "import --documents --source wiki --project sales wiki",
+        "erase --pattern zq4711",
+    ] {
+        let mut command = server::isolated(&server::binary()?, folder.path());
+        command.args(arguments.split(' ')).current_dir(folder.path());
+        command
+            .env("WAGGLE_URL", &company.hana.urls[0])
+            .env("WAGGLE_KEY", &company.hana.key);
+        let output = command.env("WAGGLE_ADMIN_URL", &company.hana.urls[1]).output()?;
+        ensure!(output.status.success(), "{arguments}: {output:?}");
+    }
+    dev.stop()?;
+
+    let dev = Dev::start_binary(&released, &data, &[], &[])?;
+    let [hana, ben] = [&company.hana, &company.colleague].map(|known| -> Result<Caller> {
+        let mut caller = Caller::operator(&dev)?;
+        caller.key.clone_from(&known.key);
+        Ok(caller)
+    });
+    let (hana, ben) = (hana?, ben?);
+    ensure!(hana.finds("welders", "get a raise").await? && !ben.finds("welders", "get a raise").await?);
+    ensure!(ben.finds("trains", "second class").await? && !hana.finds("safe opens", "zq4711").await?);
+    ben.store("sales", "The server went back on Monday").await?;
+    dev.stop()
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_released_gateway_keeps_a_renamed_and_finished_project_restricted() -> Result<()> {
     let released = PathBuf::from(std::env::var_os("WAGGLE_OLD_BIN").context("run `make test-upgrade`")?);

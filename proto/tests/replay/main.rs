@@ -69,3 +69,8 @@ fn format_7_with_facts_of_lines_speakers_prompt_links_and_imported_deletions() {
 fn format_8_with_forgetting_hidden_spans_owed_erasures_members_and_sections() {
     assert!(replay(include_bytes!("format-8.bin")) > 3_000);
 }
+
+#[test]
+fn format_9_with_moved_notes_finished_projects_marks_and_held_sections() {
+    assert!(replay(include_bytes!("format-9.bin")) > 1_000);
+}

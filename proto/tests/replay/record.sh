@@ -39,6 +39,23 @@ else
     fi
     # The tests of lines stay in format 7, and its log has them.
     cat "$here/record_forgetting.rs" >> proto/tests/record/removals.rs
+    if [ "$1" -ge 9 ]; then
+        # Who may be a member is recorded in format 8's log, and its types have moved since.
+        sed -i 's/members::{Access, Change, Projects}/{members::{Access, Change}, projects::Projects}/; /^fn record_members/,/^}/c fn no_members() {}' \
+            proto/tests/record/removals.rs
+        cat "$here/record_moves.rs" >> proto/tests/record/removals.rs
+        documents=node/documents
+        mkdir -p $documents/tests/record
+        cp $documents/tests/{exports,held,imports,takeover}.rs $documents/tests/record
+        sed 's/^use waggle_domain::apply::apply;/use crate::recording as apply;/' $documents/tests/shard.rs > $documents/tests/record/shard.rs
+        {
+            echo '#![allow(dead_code)] mod exports; mod held; mod imports; mod shard; mod takeover;'
+            cat "$here/digest.rs" "$here/record_sections.rs"
+        } > $documents/tests/record/main.rs
+        printf '[dev-dependencies.waggle-proto]\nworkspace = true\n[[test]]\nname = "record_sections"\npath = "tests/record/main.rs"\n' >> $documents/Cargo.toml
+        cargo test --workspace --test record -- removals::record_ removals::write_log --test-threads 1
+        exec cargo test --workspace --test record_sections -- --test-threads 1
+    fi
     mkdir -p formats/tests/record
     cp formats/tests/documents/{imports,takeover}.rs formats/tests/record
     sed 's/^use waggle_domain::apply::apply;/use crate::recording as apply;/' formats/tests/documents/shard.rs > formats/tests/record/shard.rs
