@@ -70,6 +70,7 @@ pub(super) async fn issue(exchange: &Exchange<'_>) -> Result<Value, Refusal> {
         check_proof(exchange, &grant.value)?;
     }
     is_repeat(app, &grant, generation).await?;
+    check_origin(app, &grant.value)?;
     exchange.limit(format!("grant {name}"), PER_GRANT_AND_MINUTE)?;
     let wanted = wanted_scopes(exchange, &grant.value)?;
     grant = Box::pin(recheck::confirm(exchange, grant)).await?;
@@ -94,6 +95,17 @@ pub(super) async fn issue(exchange: &Exchange<'_>) -> Result<Value, Refusal> {
         grant = Stored::get(app, &name).await?.ok_or_else(Refusal::ended)?;
     }
     Err(Fault::unavailable("this sign-in keeps changing; try again", Duration::from_secs(1)).into())
+}
+
+/// A company can adopt a provider after people have signed in with invitations or keys. The provider cannot be asked about such a
+/// grant, so somebody whom it has disabled would keep reading. The grant is not ended, in case the operator takes the provider back.
+fn check_origin(app: &App, grant: &Grant) -> Result<(), Refusal> {
+    if app.auth.oidc().is_some() && matches!(grant.subject, Subject::Key(_)) {
+        return Err(Refusal::grant(
+            "this server now uses an identity provider; sign in again with your work account",
+        ));
+    }
+    Ok(())
 }
 
 /// The tokens of a second grant, for an administrator's agents. After a failure the client can still ask the person for one.

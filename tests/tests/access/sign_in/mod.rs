@@ -21,15 +21,43 @@ const DAY: u64 = 24 * HOUR;
 
 async fn with_provider(clock: &Arc<Ahead>, tasks: &mut JoinSet<()>) -> Result<(Site, Arc<Provider>)> {
     let provider = Provider::start(clock, tasks).await?;
-    let settings = [
+    Ok((Site::start(clock, &settings_for(&provider)).await?, provider))
+}
+
+fn settings_for(provider: &Provider) -> [(&'static str, &str); 6] {
+    [
         ("GATEWAY__PUBLIC_URL", "http://127.0.0.1"),
         ("OIDC__ISSUER", &provider.issuer),
         ("OIDC__ALGORITHMS", "ES256"),
         ("OIDC__GRANTS", "staff -> dev graph:read graph:write"),
         ("SIGN_IN__PROVIDER_CLIENT_ID", "gateway"),
         ("SIGN_IN__ALLOWED_DOMAINS", "example.org"),
-    ];
-    Ok((Site::start(clock, &settings).await?, provider))
+    ]
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn under_a_provider_no_sign_in_by_invitation_or_key_is_renewed() -> Result<()> {
+    let (clock, mut tasks) = (Arc::default(), JoinSet::new());
+    let site = Site::start(&clock, &[]).await?;
+    let key = site.dev.ready["api_key"].as_str().context("a key")?.to_owned();
+    let mut sign_ins = Vec::new();
+    for secret in [site.invite("Hana").await?, key.clone()] {
+        sign_ins.push(site.sign_in(&mut Browser::new(), &secret).await?);
+    }
+
+    let provider = Provider::start(&clock, &mut tasks).await?;
+    let site = site.restart(&clock, &settings_for(&provider)).await?;
+    for tokens in &sign_ins {
+        let refusal = site.renew(tokens).await?;
+        assert_eq!(refusal["error"], "invalid_grant");
+        assert!(refusal.to_string().contains("sign in again"), "{refusal}");
+    }
+    assert_eq!(site.get("/api/me", &key).await?.0, 200);
+
+    // A provider that was configured by mistake locks nobody out for good.
+    let site = site.restart(&clock, &[]).await?;
+    assert!(site.renew(&sign_ins[0]).await?["access_token"].is_string());
+    Ok(())
 }
 
 async fn me(site: &Site, tokens: &Value) -> Result<(u16, Value)> {

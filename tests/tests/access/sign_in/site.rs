@@ -60,7 +60,7 @@ pub(super) struct Site {
     http: reqwest::Client,
     node: tonic::transport::Channel,
     _server: JoinSet<()>,
-    _folder: tempfile::TempDir,
+    folder: tempfile::TempDir,
 }
 
 /// A browser's cookies.
@@ -71,6 +71,20 @@ impl Site {
     pub(super) async fn start(clock: &Arc<Ahead>, settings: &[(&str, &str)]) -> Result<Self> {
         let folder = tempfile::tempdir()?;
         let dev = Dev::start_with(&folder.path().join("data"), &["--gateways", "2", "--shards", "1"])?;
+        Self::in_front_of(dev, folder, clock, settings).await
+    }
+
+    /// Replaces the gateway by one with other settings.
+    pub(super) async fn restart(self, clock: &Arc<Ahead>, settings: &[(&str, &str)]) -> Result<Self> {
+        Self::in_front_of(self.dev, self.folder, clock, settings).await
+    }
+
+    async fn in_front_of(
+        dev: Dev,
+        folder: tempfile::TempDir,
+        clock: &Arc<Ahead>,
+        settings: &[(&str, &str)],
+    ) -> Result<Self> {
         let mut raw = Raw::load(&folder.path().join("data/config/gateway-1.toml"));
         raw.overlay_environment(
             settings
@@ -129,7 +143,7 @@ impl Site {
             admin_url,
             node,
             _server: server,
-            _folder: folder,
+            folder,
         })
     }
 
