@@ -133,6 +133,32 @@ async fn wait_for_points(qdrant: &Qdrant, collection: &str, expected: u64) -> Re
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_erasure_and_a_restore_say_when_they_cannot_reach_qdrant() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let dev = Dev::start_with(&folder.path().join("data"), &[])?;
+    Site::of(&dev.ready)?.store("p", FACTS[0]).await?;
+    set_enabled(&dev, folder.path(), true).await?;
+    let run = |words: &str| -> Result<String> {
+        let mut command = waggle_tests::server::isolated(&workspace::binary()?, folder.path());
+        let output = command.args(words.split(' ')).current_dir(folder.path()).output()?;
+        Ok(String::from_utf8(output.stdout)? + &String::from_utf8(output.stderr)?)
+    };
+    run("backup create --data data --to backups")?;
+    let restored = run("backup restore --from backups --data restored --new-secrets")?;
+    assert!(restored.contains("former cluster's collections"), "{restored}");
+
+    run("erase --pattern e --tenant-id dev --data data --wait 0")?;
+    let status = "erase --status --tenant-id dev --data data --wait 1";
+    eventually(async || {
+        let said = run(status)?;
+        ensure!(said.contains("recall.qdrant_url"), "{said}");
+        Ok(())
+    })
+    .await?;
+    dev.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn recall_falls_back_and_writes_go_on_while_qdrant_is_down() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let relay = Relay::to(String::new()).await?;

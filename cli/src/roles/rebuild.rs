@@ -220,6 +220,7 @@ impl NewCluster {
         let (invited, keeps_access) = (rebuild.invited()?, rebuild.keeps_access());
         let suspended = rebuild.settle_members()?;
         let has_administrators = rebuild.has_administrators();
+        let uses_qdrant = rebuild.uses_qdrant()?;
         for (path, text) in [(dir.pepper(), pepper), (dir.cluster_secret(), secret)] {
             identity::write(&path, format!("{text}\n").as_bytes(), Access::Owner)?;
         }
@@ -257,6 +258,7 @@ impl NewCluster {
             "sign_ins_kept": keeps_access,
             "need_invitations": Vec::from_iter(invited.iter().map(|(tenant, name)| json!({"tenant_id": tenant.as_str(), "name": name}))),
             "suspended_projects": Vec::from_iter(suspended.iter().map(|(tenant, name)| json!({"tenant_id": tenant.as_str(), "name": name}))),
+            "uses_qdrant": uses_qdrant,
             "operator_key_file": dir.operator_key(),
             "pepper_file": dir.pepper(),
             "cluster_secret_file": dir.cluster_secret(),
@@ -277,6 +279,11 @@ impl NewCluster {
             String::new()
         };
         let members = members_notice(&suspended, keeps_access);
+        let qdrant = if uses_qdrant {
+            qdrant_notice(&claimed.identity.cluster.to_string())
+        } else {
+            String::new()
+        };
         let keys = if self.new_secrets {
             "The secrets are new, so no old API key works.\n"
         } else {
@@ -297,7 +304,7 @@ impl NewCluster {
         let text = format!(
             "Created cluster {} on node {} with {shards} data shards: {} tenants, {} memories.\n\
              Later erasures removed {} memories and revoked {} keys.{deleted}\n\
-             A new operator key is in {}, beside the pepper and the cluster secret.\n{keys}{peers}{sign_ins}{members}\nNext: {next}.\n",
+             A new operator key is in {}, beside the pepper and the cluster secret.\n{keys}{peers}{sign_ins}{members}{qdrant}\nNext: {next}.\n",
             claimed.identity.cluster,
             id.0,
             counts.tenants,
@@ -308,6 +315,15 @@ impl NewCluster {
         );
         Ok(Built { fields, text })
     }
+}
+
+/// They are not deleted here, because the restore may be a trial beside the running cluster.
+fn qdrant_notice(cluster: &str) -> String {
+    format!(
+        "\nQdrant still has the former cluster's collections, and no erasure here reaches their vectors.\n\
+         Once that cluster is gone, delete its `waggle_*` collections. Those of this cluster start with `waggle_{}_`.\n",
+        cluster.replace('-', "")
+    )
 }
 
 fn sign_in_notice(invited: &BTreeSet<(TenantId, String)>) -> String {

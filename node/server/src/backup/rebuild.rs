@@ -22,7 +22,7 @@ use waggle_domain::base::time::{Millis, Stamp};
 use waggle_domain::cluster::meta::{ApiKey, KeyId, NodeInfo, NodeState, Placement, ShardId};
 use waggle_domain::cluster::sign_in::{PeerName, SignInRecord};
 use waggle_domain::cluster::unit::Unit;
-use waggle_domain::governance::policy::{Pattern, Policy};
+use waggle_domain::governance::policy::{Pattern, Policies, Policy};
 use waggle_domain::governance::projects::Projects;
 use waggle_domain::query::people::People;
 use waggle_domain::state::tables::typed::{self, TenantRows};
@@ -128,6 +128,23 @@ pub struct Rebuild {
 }
 
 impl Rebuild {
+    /// Whether a tenant has had its vectors copied to Qdrant. The new cluster gets another collection there.
+    #[doc(hidden)]
+    pub fn uses_qdrant(&self) -> Result<bool, RebuildError> {
+        let cluster = self.database.read(ShardId::META, typed::cluster_policy)?;
+        let stored = self.database.read(ShardId::META, typed::policies)?;
+        for policy in stored.values().chain(self.installed.values()).chain([&cluster]) {
+            let policies = Policies {
+                tenant: policy.clone(),
+                cluster: cluster.clone(),
+            };
+            if policies.number("qdrant.enabled", "") == Some(1) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Begins the store of the node that `options` describes, which must be a first start.
     pub fn create(options: &NodeOptions, shape: Shape, now: Millis) -> Result<Self, RebuildError> {
         format::check(shape.format, options.formats)?;

@@ -32,6 +32,8 @@ const PAUSE: Duration = Duration::from_secs(10);
 const UNAVAILABLE: &str = "qdrant_unavailable: Qdrant does not respond; this node compared the vectors itself";
 const NOT_READY: &str =
     "qdrant_not_ready: Qdrant's copy is not known to be complete; this node compared the vectors itself";
+const NO_CLIENT: &str = "the tenant's policy enables Qdrant, and this node lacks recall.qdrant_url; set it and restart the node, \
+    or delete Qdrant's collection and disable it in the policy";
 
 /// A node's connection and the tenants that it mirrors. Inert until [`connect`].
 #[derive(Default)]
@@ -193,7 +195,13 @@ pub(crate) async fn erasure_pending(
     tenant: &TenantId,
     erasures: u64,
 ) -> Option<String> {
-    let client = engine.qdrant.client.get()?;
+    let Some(client) = engine.qdrant.client.get() else {
+        // Another leader may have made a copy, which this one cannot reach.
+        let enabled = engine
+            .database
+            .read(shard, |tables| is_enabled(TenantRows::new(tables, tenant)));
+        return enabled.unwrap_or(true).then(|| NO_CLIENT.to_owned());
+    };
     let home = Home {
         shard,
         tenant: tenant.clone(),

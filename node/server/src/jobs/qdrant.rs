@@ -35,7 +35,6 @@ impl Job for QdrantSync {
         if let Some(client) = self.0.qdrant.client.get()
             && let Err(error) = Box::pin(round(&self.0, client)).await
         {
-            self.0.qdrant.report_down(&error);
             result.fail(&error);
         }
     }
@@ -75,7 +74,13 @@ async fn round(engine: &Arc<Engine>, client: &Client) -> Result<(), String> {
             qdrant.mirrors.lock().remove(&home);
         }
     }
-    for marker in client.markers().await? {
+    // A full Qdrant refuses writes but still searches, and a search adds what is unsent. So only this read decides whether it is down.
+    let markers = client.markers().await.inspect_err(|error| qdrant.report_down(error))?;
+    if qdrant.is_down.swap(false, Ordering::Relaxed) {
+        qdrant.failed_at.lock().clear();
+        tracing::info!("Qdrant is available again");
+    }
+    for marker in markers {
         let Some(shard) = engine.placement.load().shard_of(&marker.tenant) else {
             continue;
         };
@@ -97,10 +102,6 @@ async fn round(engine: &Arc<Engine>, client: &Client) -> Result<(), String> {
             Err(Failure::Qdrant(error)) => result = Err(error),
             Err(Failure::State(error)) => tracing::debug!(?error, tenant = %home.tenant, "Qdrant is updated later"),
         }
-    }
-    if result.is_ok() && qdrant.is_down.swap(false, Ordering::Relaxed) {
-        qdrant.failed_at.lock().clear();
-        tracing::info!("Qdrant is available again");
     }
     result
 }

@@ -20,9 +20,10 @@ use waggle_domain::cluster::meta::ClusterId;
 use waggle_domain::graph::memory::Vector;
 use waggle_recall::index::Candidates;
 
-/// Without it, Qdrant's replicas may apply the writes of two leaders in different orders.
+/// Without it, Qdrant's replicas may apply the writes of two leaders in different orders. `Strong` has a fixed leader, so the loss
+/// of that one peer would end all writes.
 const ORDERED: WriteOrdering = WriteOrdering {
-    r#type: WriteOrderingType::Strong as i32,
+    r#type: WriteOrderingType::Medium as i32,
 };
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
