@@ -80,7 +80,17 @@ impl Client {
     /// See [`ClientArgs::for_reading`].
     pub(crate) fn for_reading(&self) -> Self {
         let repository = crate::bridge::recorded_in().filter(|_| !std::io::stdout().is_terminal());
+        if repository.is_none() || self.is_unrecorded_service() {
+            return self.clone();
+        }
         self.recorded_in(repository.as_deref())
+    }
+
+    /// A CI job runs in a checkout too, but without hooks nothing records its output there.
+    fn is_unrecorded_service(&self) -> bool {
+        matches!(self.credential, Credential::Key(_))
+            && !crate::connect::conflicts::has_hooks_here()
+            && self.me().is_ok_and(|me| me.kind == "service")
     }
 
     pub fn get(&self, path: &str) -> Result<Value> {

@@ -478,16 +478,18 @@ tests:
               runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglearchivebehind
   - interval: 1m
     input_series:
-      - { series: 'up{job="waggle-node",instance="one"}', values: 1+0x30 }
-      - { series: 'waggle_condition{job="waggle-node",instance="one",name="backup_old",severity="warning"}', values: 0+0x30 }
+      - { series: 'up{job="waggle-node",instance="one"}', values: 1+0x30 0+0x30 }
+      - { series: 'waggle_condition{job="waggle-node",instance="one",name="backup_old",severity="warning"}', values: 0+0x30 stale }
     alert_rule_test:
       - { alertname: WaggleTargetsMissing, eval_time: 20m }
+      - { alertname: WaggleTargetsMissing, eval_time: 60m }
   - interval: 1m
     input_series:
-      - { series: 'up{job="waggle-gateway",instance="one"}', values: 1+0x30 }
-      - { series: 'waggle_replication_factor{job="waggle-gateway",instance="one"}', values: 1+0x30 }
+      - { series: 'up{job="waggle-gateway",instance="one"}', values: 1+0x30 0+0x30 }
+      - { series: 'waggle_replication_factor{job="waggle-gateway",instance="one"}', values: 1+0x30 stale }
     alert_rule_test:
       - { alertname: WaggleTargetsMissing, eval_time: 20m }
+      - { alertname: WaggleTargetsMissing, eval_time: 60m }
   - interval: 1m
     input_series:
       - { series: 'waggle_condition{site="a",name="certificate_missing",severity="critical"}', values: 0+0x30 1+0x90 }

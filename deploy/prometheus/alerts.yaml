@@ -25,10 +25,10 @@ groups:
           summary: "No {{ $labels.job }} responds"
           runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#waggleoutage
       - alert: WaggleTargetsMissing
-        # A standalone server has the metrics of both roles, under either job.
+        # A standalone server has the metrics of both roles, under either job. They vanish while it is down, which WaggleOutage reports.
         expr: |
-          (absent(up{job="waggle-node"}) unless on () waggle_replication_factor{job="waggle-gateway"})
-          or (absent(up{job="waggle-gateway"}) unless on () waggle_condition{job="waggle-node"})
+          (absent(up{job="waggle-node"}) unless on () last_over_time(waggle_replication_factor{job="waggle-gateway"}[1d]))
+          or (absent(up{job="waggle-gateway"}) unless on () last_over_time(waggle_condition{job="waggle-node"}[1d]))
           or (
             0 * count by (site, job) (max_over_time(up{job=~"waggle-(node|gateway)"}[1d]))
             unless count by (site, job) (up{job=~"waggle-(node|gateway)"})

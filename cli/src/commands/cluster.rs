@@ -52,9 +52,10 @@ pub(crate) struct OperatorKey {
     /// The data directory of a running `waggle standalone` or `waggle dev`.
     #[arg(long, value_name = "DIR", conflicts_with = "config")]
     data: Option<PathBuf>,
-    /// File to write the key to, readable only by its owner.
-    #[arg(long, value_name = "FILE", default_value = "operator-key")]
-    out: PathBuf,
+    /// File to write the key to, readable only by its owner. Default: `operator-key`, or with --data the file
+    /// `secrets/operator-key` there, which other commands read.
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
     #[command(flatten)]
     cluster: roles::seeds::Expected,
     #[command(flatten)]
@@ -117,21 +118,7 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
         Verb::Init(args) => init(&args),
         Verb::Grow(args) => roles::standalone::grow::run(&args),
         Verb::Bootstrap(args) => bootstrap::run(&args),
-        Verb::OperatorKey(args) => {
-            if let Some(file) = &args.config {
-                let config = checked::gateway(&crate::config_file::load(file))?;
-                roles::operator_key::run(&config, &args.cluster, &args.out)?;
-            } else if let Some(root) = &args.data {
-                roles::operator_key::of_only_node(root, &args.out)?;
-            }
-            let fields = json!({"operator_key_file": args.out});
-            args.output.show(&fields, || {
-                format!(
-                    "the operator key is in {0}; use it with --key-file {0}. It does not expire\n",
-                    args.out.display()
-                )
-            })
-        }
+        Verb::OperatorKey(args) => operator_key(&args),
         Verb::Plan(args) => shape(&args, false),
         Verb::Apply(args) => shape(&args, true),
         Verb::Recover(args) => recover::run(&args),
@@ -225,6 +212,22 @@ fn outlook(plan: &Value) -> String {
     format!("{head}{lack}{lines}{slots}")
 }
 
+fn operator_key(args: &OperatorKey) -> Result<()> {
+    let mut out = args.out.clone().unwrap_or_else(|| PathBuf::from("operator-key"));
+    if let Some(file) = &args.config {
+        let config = checked::gateway(&crate::config_file::load(file))?;
+        roles::operator_key::run(&config, &args.cluster, &out)?;
+    } else if let Some(root) = &args.data {
+        out = roles::operator_key::of_only_node(root, args.out.as_deref())?;
+    }
+    args.output.show(&json!({"operator_key_file": out}), || {
+        format!(
+            "the operator key is in {0}; use it with --key-file {0}. It does not expire\n",
+            out.display()
+        )
+    })
+}
+
 fn finalize_upgrade(args: &FinalizeUpgrade) -> Result<()> {
     let body = json!({"dry_run": args.dry_run});
     let answer = args
@@ -234,7 +237,7 @@ fn finalize_upgrade(args: &FinalizeUpgrade) -> Result<()> {
     // Gateways are stateless, so the cluster has no list of them to check.
     if answer["format_version"]["before"] != answer["format_version"]["after"] {
         waggle_client::output::print_error(
-            "warning: a gateway of the previous release is not ready in the new format; upgrade every gateway",
+            "warning: a gateway of the previous release would not be ready in the new format; upgrade every gateway",
         );
     }
     args.output.show(&answer, || {

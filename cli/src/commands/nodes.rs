@@ -2,12 +2,14 @@
 
 use anyhow::{Result, bail};
 use serde_json::json;
-use waggle_client::client::ClientArgs;
+use waggle_client::client::{Client, ClientArgs};
 use waggle_client::failure::{self, Failure};
 use waggle_client::output::{OutputArgs, decode, print_error, row, table};
-use waggle_gateway::api::{ClusterStatus, NodeStatus, ReplicaStatus};
+use waggle_domain::cluster::meta::NodeId;
+use waggle_gateway::api::{ClusterStatus, Condition, NodeStatus, ReplicaStatus};
 
 use super::numbers;
+use super::status::is_at_fault;
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Verb {
@@ -61,18 +63,21 @@ pub(crate) struct One {
 pub(crate) fn run(verb: Verb) -> Result<()> {
     match verb {
         Verb::List(args) => {
-            let cluster = args.client.admin()?.get("/api/admin/cluster")?;
+            let client = args.client.admin()?;
+            let cluster = client.get("/api/admin/cluster")?;
             let status: ClusterStatus = decode(&cluster)?;
-            args.output
-                .show(&json!({"nodes": cluster["nodes"]}), || nodes_table(&status.nodes))
+            args.output.show(&json!({"nodes": cluster["nodes"]}), || {
+                nodes_table(&status.nodes, &client)
+            })
         }
         Verb::Show(args) => {
-            let cluster = decode(&args.client.admin()?.get("/api/admin/cluster")?)?;
+            let client = args.client.admin()?;
+            let cluster = decode(&client.get("/api/admin/cluster")?)?;
             let (node, replicas) = (one(&cluster, args.node)?, replicas_on(&cluster, args.node));
             args.output.show(&json!({"node": node, "shards": replicas}), || {
                 format!(
                     "{}\n{}",
-                    nodes_table(std::slice::from_ref(node)),
+                    nodes_table(std::slice::from_ref(node), &client),
                     replicas_table(&replicas)
                 )
             })
@@ -179,9 +184,16 @@ fn replicas_on(cluster: &ClusterStatus, node: u64) -> Vec<HostedReplica<'_>> {
     hosted.collect()
 }
 
-fn nodes_table(nodes: &[NodeStatus]) -> String {
+fn nodes_table(nodes: &[NodeStatus], client: &Client) -> String {
+    let mut conditions: Option<Vec<Condition>> = None;
+    if nodes.iter().any(|node| !node.degraded.is_empty())
+        && let Ok(response) = client.get("/api/admin/cluster/conditions")
+    {
+        conditions = decode(&response["conditions"]).ok();
+    }
     let row = |node: &NodeStatus| {
-        let health = match (node.answers, node.degraded.is_empty()) {
+        let is_well = node.degraded.is_empty() || !is_at_fault(&NodeId(node.node).to_string(), conditions.as_deref());
+        let health = match (node.answers, is_well) {
             (false, _) => "does not answer",
             (true, true) => "ok",
             (true, false) => "degraded",

@@ -113,6 +113,16 @@ fn failing(status: &Status, has_warnings: bool) -> Option<String> {
     found.map(|condition| format!("{}: {}", condition.name, condition.message))
 }
 
+/// A leader fails its own health check while a follower is away. The conditions know whose fault that is, if the gateway has them.
+pub(super) fn is_at_fault(node: &str, conditions: Option<&[Condition]>) -> bool {
+    let Some(conditions) = conditions else {
+        return true;
+    };
+    conditions
+        .iter()
+        .any(|condition| condition.node == node && condition.caused_by.is_empty())
+}
+
 fn screen(status: &Status) -> String {
     let nodes = &status.nodes;
     let (answering, silent): (Vec<_>, Vec<_>) = nodes.iter().partition(|node| node.answers);
@@ -128,7 +138,7 @@ fn screen(status: &Status) -> String {
             let shards = &node.shards;
             let leads = |shard: &&Shard| shard.is_leader && shard.is_led;
             let led = shards.iter().filter(leads).count();
-            let is_well = node.degraded.is_empty();
+            let is_well = node.degraded.is_empty() || !is_at_fault(&node.node, status.conditions.as_deref());
             vec![
                 node.node.clone(),
                 describe(&node.version, &node.commit),
@@ -212,6 +222,23 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_leader_that_misses_a_follower_is_well() {
+        let condition =
+            |name, node| json!({"name": name, "severity": "warning", "message": "m", "remedy": "r", "node": node});
+        let status = json!({
+            "conditions": [condition("node_unreachable", "nod_3"), condition("disk_space_low", "nod_2")],
+            "nodes": [
+                {"node": "nod_1", "answers": true, "degraded": ["replicas: shd_1 misses nod_3"]},
+                {"node": "nod_2", "answers": true, "degraded": ["disk: 1 %"]},
+                {"node": "nod_3", "answers": false},
+            ],
+        });
+        let text = screen(&decode(&status).unwrap());
+        let degraded = Vec::from_iter(text.lines().filter(|line| line.contains("degraded")));
+        assert!(degraded.len() == 1 && degraded[0].starts_with("nod_2"), "{text}");
+    }
 
     #[test]
     fn one_screen_shows_who_is_well_and_who_is_not() {

@@ -1,7 +1,7 @@
 //! Another operator's key for a cluster whose operators have lost theirs. The certificate of a gateway and the pepper are
 //! enough: whoever has both can answer for any key anyhow.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
@@ -57,8 +57,8 @@ pub(crate) fn run(config: &GatewayConfig, expected: &Expected, file: &Path) -> R
     })
 }
 
-/// For `waggle standalone` or `waggle dev`, which must be running on this directory.
-pub(crate) fn of_only_node(root: &Path, file: &Path) -> Result<()> {
+/// For `waggle standalone` or `waggle dev`, which must be running on this directory. Returns the key's file.
+pub(crate) fn of_only_node(root: &Path, out: Option<&Path>) -> Result<PathBuf> {
     let dir = identity::DataDir::new(root);
     let settings = dir.config("standalone");
     let mut environment = "dev".to_owned();
@@ -75,7 +75,13 @@ pub(crate) fn of_only_node(root: &Path, file: &Path) -> Result<()> {
             pepper: &identity::read_secret(&dir.pepper())?,
             clock: &System::new(),
         };
-        bootstrap.operator(file, &environment).await.map(drop)
+        let file = out.map_or_else(|| dir.operator_key(), Path::to_owned);
+        // The directory's own file may still have the key that was revoked, which is why a new one is wanted.
+        if out.is_none() && bootstrap.has_ended(&file).await? {
+            std::fs::remove_file(&file).with_context(|| format!("remove {}", file.display()))?;
+        }
+        bootstrap.operator(&file, &environment).await?;
+        Ok(file)
     })
 }
 

@@ -109,6 +109,28 @@ pub(crate) fn find(client: &str, places: &Places) -> Vec<Conflict> {
     judge(client, &Vec::from_iter(files.filter_map(read)))
 }
 
+/// Whether a client that works in the current directory would run our hooks. A file that cannot be read may have them.
+pub(crate) fn has_hooks_here() -> bool {
+    let directory = std::env::current_dir().unwrap_or_default();
+    let Some(places) = Places::here() else {
+        return true;
+    };
+    for hooks in Hooks::all() {
+        let mut files = managed_files(hooks.client, places.platform());
+        files.push(hooks.file(&places, None));
+        files.extend(directory.ancestors().map(|project| hooks.file(&places, Some(project))));
+        for path in files.iter().filter(|path| path.is_file()) {
+            let Ok(text) = file::read(path) else {
+                return true;
+            };
+            if text.is_some_and(|text| text.contains("agent-hook") || text.contains("waggle@waggle")) {
+                return true;
+            }
+        }
+    }
+    false
+}
+
 fn judge(client: &str, files: &[Settings]) -> Vec<Conflict> {
     let has_hooks = |is_managed| {
         files

@@ -147,6 +147,10 @@ impl Hooks {
         ALL.iter().find(|hooks| hooks.client == client)
     }
 
+    pub(crate) fn all() -> &'static [Self] {
+        &ALL
+    }
+
     pub(crate) fn file(&self, places: &Places, project: Option<&Path>) -> PathBuf {
         project.map_or_else(|| (self.user_file)(places), |dir| dir.join(self.project_file))
     }

@@ -1,5 +1,7 @@
 //! Shows projects and their members.
 
+use std::io::IsTerminal as _;
+
 use anyhow::Result;
 use serde::Deserialize;
 use waggle_domain::base::scope::name_key;
@@ -57,9 +59,9 @@ impl Project {
         self.shown_name.as_ref().unwrap_or(&self.name)
     }
 
-    fn earlier_names(&self) -> String {
+    fn names_beside(&self, first: &str) -> String {
         let all = std::iter::once(&self.name).chain(&self.other_names).map(String::as_str);
-        Vec::from_iter(all.filter(|name| name_key(name) != name_key(self.shown()))).join(", ")
+        Vec::from_iter(all.filter(|name| name_key(name) != name_key(first))).join(", ")
     }
 
     fn readers(&self) -> &'static str {
@@ -132,11 +134,17 @@ pub(in crate::commands) fn to_table(projects: &[Project], has_list: bool) -> Str
             (false, true) => "",
             (false, false) => " (not listed)",
         };
+        // A script passes the first column to rules, which go by the stored name.
+        let first = if std::io::stdout().is_terminal() {
+            project.shown()
+        } else {
+            &project.name
+        };
         rows.push(vec![
-            format!("{}{state}", project.shown()),
+            format!("{first}{state}"),
             project.readers().to_owned(),
             members.join(", "),
-            project.earlier_names(),
+            project.names_beside(first),
             project.description.clone(),
         ]);
     }

@@ -90,7 +90,8 @@ pub struct Import {
 }
 
 pub fn import(args: Import) -> Result<()> {
-    let (client, output) = (args.client.public()?, args.output);
+    let client = args.connect()?;
+    let output = args.output;
     let detail = args.detail;
     let project = args.how.project.clone();
     let mut report = match args.file.clone() {
@@ -109,6 +110,17 @@ fn usage<T>(what: &str) -> Result<T> {
 }
 
 impl Import {
+    /// Only an administrator may bring deleted memories back, and their ordinary sign-in lacks that right.
+    fn connect(&self) -> Result<Client> {
+        if self.how.undelete
+            && !self.client.names_key()
+            && let Ok(administrator) = self.client.as_administrator()
+        {
+            return Ok(administrator);
+        }
+        self.client.public()
+    }
+
     fn has_options_for_memories(&self) -> bool {
         self.how.strategy != "merge" || self.how.allow_dangling || self.how.undelete || self.per_user
     }
