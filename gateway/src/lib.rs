@@ -12,6 +12,7 @@ mod app;
 mod options;
 mod sharing;
 mod state;
+mod studio_links;
 
 mod arguments;
 mod auth;

@@ -52,6 +52,8 @@ pub(crate) struct Item {
     pub(crate) count: Count,
     /// Items are chosen in their order of importance, and then shown by this key.
     pub(crate) sort_key: (i64, i64),
+    /// Of a hit, so that a list can say where it was cut.
+    pub(crate) said_at: i64,
 }
 
 /// What of [`Left`] an item takes when it is shown.
@@ -99,6 +101,7 @@ impl Item {
             turn: None,
             count: Count::None,
             sort_key: (0, 0),
+            said_at: 0,
         }
     }
 
@@ -184,6 +187,10 @@ pub(crate) struct Answer {
     pub(crate) is_best_effort: bool,
     /// The items are probably unrelated to the query.
     pub(crate) is_weak: bool,
+    /// An agent's lines are a list from the newest backwards, which `as_of` continues.
+    pub(crate) is_timeline: bool,
+    /// The last line for an agent.
+    pub(crate) closing: String,
     /// Set if the operation has applied the budget itself: the memories that it shows.
     pub(crate) fitted_with: Option<Vec<[u8; 16]>>,
     /// Set for the plain-text form, whose items are lines: what precedes them.

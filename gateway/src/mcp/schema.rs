@@ -7,7 +7,7 @@ use rmcp::model::{JsonObject, MetaObject, Tool, ToolAnnotations};
 use serde_json::{Value, json};
 
 use crate::arguments::{Field, FieldKind, Visibility};
-use crate::ops::agent::AgentTool;
+use crate::ops::agent::{ARGUMENTS, AROUND_DEFAULT, AgentTool};
 use crate::ops::{Entry, ToolSet, registry};
 
 /// The MCP App that draws a result as a graph. It is not listed as a resource: hosts find it through the tool.
@@ -52,6 +52,9 @@ fn define(tool: &Entry, for_agent: Option<&AgentTool>) -> Tool {
             }
             .into();
         }
+        if for_agent.is_some() {
+            describe_for_agent(tool, field, &mut schema);
+        }
         (field.name.clone(), schema)
     };
     let mut schema = JsonObject::new();
@@ -71,6 +74,18 @@ fn define(tool: &Entry, for_agent: Option<&AgentTool>) -> Tool {
     }
     let ui = ("ui".to_owned(), json!({"resourceUri": GRAPH_APP_URI}));
     definition.with_meta(MetaObject(JsonObject::from_iter([ui])))
+}
+
+fn describe_for_agent(tool: &Entry, field: &Field, schema: &mut Value) {
+    let mut own = ARGUMENTS.iter().filter(|(name, _)| *name == field.name);
+    // A briefing's query is a task, in which quotation marks mean nothing.
+    if let Some((_, description)) = own.next().filter(|_| !tool.is_briefing) {
+        schema["description"] = (*description).into();
+    }
+    // Some models fill every optional argument. Without a default they send 0, which leaves a question without its answer.
+    if field.name == "around" {
+        schema["default"] = AROUND_DEFAULT.into();
+    }
 }
 
 fn property(field: &Field) -> Value {
@@ -142,7 +157,7 @@ mod tests {
             tokens[0] <= 4_600 && tokens[1] <= 1_500 && tokens[2] <= 2_800,
             "{tokens:?}"
         );
-        assert!(tool_list_bytes(ToolSet::Agent) <= 8_000);
+        assert!(tool_list_bytes(ToolSet::Agent) < 4 * 1_700);
         assert_eq!(registry::tools().filter(|tool| tool.is_core).count(), 7);
     }
 

@@ -101,13 +101,17 @@ impl Lines<'_> {
                 .map(|conflict| format!("{CONFLICT}{}", Handle::of(&conflict.with))),
         );
         marks.extend(hit.outside_period.then(|| "outside the period".to_owned()));
+        marks.extend((hit.similar > 0).then(|| format!("and {} similar", hit.similar)));
         // A label that was given may be all that says what the content is about.
         let has_label = was_said
             || (attributes.has(Provenance::Extracted) && memory.editor.is_empty())
             || memory.has_old_label
             || memory.content.to_lowercase().contains(&memory.label.to_lowercase());
+        let keeps_lines = self.names.keeps_line_breaks && text.trim().contains('\n');
         let text = if has_label {
             text.to_owned()
+        } else if keeps_lines && !attributes.is_document() {
+            format!("{}:\n{text}", memory.label)
         } else {
             format!("{}: {text}", memory.label)
         };
@@ -118,6 +122,9 @@ impl Lines<'_> {
         if attributes.is_document() {
             return section(&memory.id, at, &marks, &memory.label, &text);
         }
+        if keeps_lines {
+            return block(&memory.id, at, &marks, &text);
+        }
         line(&memory.id, at, &marks, &text)
     }
 
@@ -127,6 +134,21 @@ impl Lines<'_> {
 
     /// A turn under the handle of `id`.
     pub(crate) fn turn_as(&self, id: &[u8], hit: &wire::TurnHit) -> String {
+        line(
+            id,
+            local_time(&hit.turn_id, hit.observed_at),
+            &self.marks_of_turn(hit),
+            &hit.text,
+        )
+    }
+
+    /// A turn with its line breaks.
+    pub(crate) fn whole_turn(&self, hit: &wire::TurnHit) -> String {
+        let at = local_time(&hit.turn_id, hit.observed_at);
+        block(&hit.turn_id, at, &self.marks_of_turn(hit), &hit.text)
+    }
+
+    fn marks_of_turn(&self, hit: &wire::TurnHit) -> Vec<String> {
         let by_user = hit.role == u32::from(Role::User.number());
         let mut marks = self.origin(&hit.origin_site, &hit.origin_site, &Wording::of_turn(hit));
         marks.extend(self.scope_marks(hit.scope.as_ref(), false));
@@ -149,7 +171,7 @@ impl Lines<'_> {
             (!matches!(hit.branch.as_str(), "" | "main" | "master"))
                 .then(|| format!("branch {}", hit.branch.replace([',', ' '], "-"))),
         );
-        line(id, local_time(&hit.turn_id, hit.observed_at), &marks, &hit.text)
+        marks
     }
 
     /// A line for each turn and each note of a thread.
@@ -338,13 +360,19 @@ fn line(id: &[u8], at: i64, marks: &[String], text: &str) -> String {
     words.join(" ")
 }
 
-/// Code and tables need their lines. Those are indented, so that none can pass for a hit.
+/// A section of one line follows its label on the same line.
 fn section(id: &[u8], at: i64, marks: &[String], label: &str, text: &str) -> String {
     let (first, rest) = text.trim().split_once('\n').unwrap_or((text, ""));
     // An edit may have removed the label.
     if first == label && !rest.contains('\n') {
         return line(id, at, marks, text);
     }
+    block(id, at, marks, text)
+}
+
+/// Code and tables need their lines. Those are indented, so that none can pass for a hit.
+fn block(id: &[u8], at: i64, marks: &[String], text: &str) -> String {
+    let (first, rest) = text.trim().split_once('\n').unwrap_or((text, ""));
     let mut shown = line(id, at, marks, first);
     for further in rest.lines() {
         shown += "\n  ";

@@ -98,6 +98,8 @@ pub(crate) struct Names<'a> {
     pub(crate) scope: Option<&'a Scope>,
     /// Set for a tool's call. Lines then say if only members read them.
     pub(crate) sharing: Option<Arc<Sharing>>,
+    /// Set for agents and hooks. Programs get a note on one line.
+    pub(crate) keeps_line_breaks: bool,
 }
 
 impl<'a> Names<'a> {
@@ -111,6 +113,7 @@ impl<'a> Names<'a> {
             owners,
             scope: None,
             sharing: None,
+            keeps_line_breaks: false,
         }
     }
 

@@ -3,6 +3,7 @@ use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::graph::speaker;
 use waggle_language::passage::PassageFinder;
 
+use super::agent::AROUND_DEFAULT;
 use super::prelude::*;
 use crate::cursor::Position;
 
@@ -12,8 +13,6 @@ const ENTRY_BYTES_MAX: u32 = 102_400;
 const VERBOSE_ENTRY_BYTES_MAX: u32 = 4 * 1024 * 1024;
 /// Longest text of a neighbour in an agent's lines. Its own handle leads to the rest.
 const NEIGHBOUR_BYTES_MAX: usize = 1_500;
-/// Turns that an agent gets on each side of a turn that has no thread.
-const AGENT_AROUND: u32 = 2;
 /// A thread's size, unless the budget is smaller.
 const THREAD_BYTES: usize = 8_000;
 
@@ -109,16 +108,18 @@ impl Operation for MemoryReplay {
             Some(Position::Shown(shown)) => (shown.clone(), 0),
             Some(Position::Offset(offset)) => (Vec::new(), *offset),
         };
+        let default = if cx.surface == Surface::Agent {
+            AROUND_DEFAULT
+        } else {
+            0
+        };
+        let around = self.around.map_or(default, |given| given.0);
         let request = wire::ReplayRequest {
             context: None,
             memory_id: self.memory_id.to_vec(),
             depth: self.depth.map(|depth| depth.0),
             full: self.full || cx.surface == Surface::Agent,
-            around: match self.around {
-                Some(turns) => turns.0,
-                None if cx.surface == Surface::Agent => AGENT_AROUND,
-                None => 0,
-            },
+            around,
             entry_bytes_max: if self.verbose {
                 VERBOSE_ENTRY_BYTES_MAX
             } else {
@@ -126,11 +127,7 @@ impl Operation for MemoryReplay {
             },
             shown,
             skip,
-            sections_around: match self.around {
-                Some(sections) => sections.0,
-                None if cx.surface == Surface::Agent => AGENT_AROUND,
-                None => 0,
-            },
+            sections_around: around,
             is_recall: !cx.is_verbatim || cx.caller.identity.is_viewer,
         };
         let found = cx.send(request).await?;
@@ -164,8 +161,11 @@ impl Operation for MemoryReplay {
             entries: Vec::new(),
             sections: Vec::new(),
         };
+        let link = studio_link(cx, &found, &self.memory_id.0);
         if !found.sections.is_empty() && found.entries.is_empty() {
-            return Ok(sections(cx, output, &found.sections, &self.memory_id.0).await);
+            let mut reply = sections(cx, output, &found.sections, &self.memory_id.0).await;
+            reply.answer.closing = link;
+            return Ok(reply);
         }
         let more = found.rows_left as usize > found.entries.len();
         if cx.surface == Surface::Agent {
@@ -179,18 +179,33 @@ impl Operation for MemoryReplay {
             if more || found.walk_truncated {
                 notes.push("list_cut: it has more sources than these".to_owned());
             }
-            let threads = match self.around {
-                Some(_) => Vec::new(),
-                None => threads(cx, &found, self.paging.bytes() as usize).await?,
-            };
+            let mut threads = Vec::new();
+            if around == AROUND_DEFAULT {
+                threads = self::threads(cx, &found, self.paging.bytes() as usize).await?;
+            }
+            notes.extend(super::threads::note_on_gaps(&threads));
             let mut reply = Reply::with_items(output, lines(cx, found, threads).await);
             reply.answer.make_plain(&notes);
+            reply.answer.closing = link;
             return Ok(reply);
         }
         let mut reply = Reply::with_items(output, found.entries.into_iter().map(item).collect());
         reply.answer.more = more;
         Ok(reply)
     }
+}
+
+/// The last line of an agent's reply, with which it can give its user the source. An end user cannot open Studio.
+fn studio_link(cx: &Context<'_>, found: &wire::ReplayReply, item: &[u8]) -> String {
+    if !found.found || cx.caller.identity.end_user.is_some() {
+        return String::new();
+    }
+    let turn = found.entries.iter().find(|entry| entry.turn_id == item);
+    let url = match turn.and_then(|entry| entry.scope.as_ref()) {
+        Some(scope) => crate::studio_links::conversation(&cx.base_url, &scope.project, &scope.session_id),
+        None => crate::studio_links::memory(&cx.base_url, &id(item)),
+    };
+    format!("\nLink: {url}")
 }
 
 /// The part of a page around one section. The farthest yield to the budget first.
@@ -337,7 +352,7 @@ async fn lines(cx: &Context<'_>, mut found: wire::ReplayReply, threads: Vec<wire
         .chain(
             turns
                 .iter()
-                .map(|turn| item(lines.turn(turn), (turn.observed_at, turn.turn_index.into()))),
+                .map(|turn| item(lines.whole_turn(turn), (turn.observed_at, turn.turn_index.into()))),
         )
         .collect()
 }

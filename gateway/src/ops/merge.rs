@@ -10,6 +10,10 @@ const WEAK_WEIGHT: f32 = 0.3;
 
 /// Keeps `limit` memories and `limit` turns. A hit has the excerpt of the query that ranked it best.
 pub(super) fn merge(mut replies: Vec<QueryReply>, limit: usize) -> QueryReply {
+    // A question that quotes a phrase wants the lines with that phrase, and its other wordings would add all sorts.
+    if replies.first().is_some_and(|reply| reply.is_exact) {
+        replies.retain(|reply| reply.is_exact);
+    }
     // News are the same for every wording, and answer only if none has found anything.
     let has_hits = |reply: &QueryReply| !reply.is_news && !reply.weak && !reply.ranking.is_empty();
     if replies.iter().any(has_hits) {
@@ -40,7 +44,6 @@ pub(super) fn merge(mut replies: Vec<QueryReply>, limit: usize) -> QueryReply {
         explain: replies[0].explain.clone(),
         read_at: replies[0].read_at,
         is_narrowed: replies.iter().all(|reply| reply.is_narrowed),
-        threads: replies[0].threads.clone(),
         weak: replies.iter().all(|reply| reply.weak || reply.ranking.is_empty()),
         more: replies.iter().any(|reply| reply.more),
         warnings: distinct(replies.iter().flat_map(|reply| &reply.warnings), |warning| warning),
@@ -90,6 +93,7 @@ pub(super) fn merge(mut replies: Vec<QueryReply>, limit: usize) -> QueryReply {
         }
         merged.ranking.push(FusionHit { score, ..hit.clone() });
     }
+    merged.threads = super::threads::of_best(&merged.ranking, &replies);
     merged
 }
 

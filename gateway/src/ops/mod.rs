@@ -71,6 +71,7 @@ mod sources;
 mod split_alias;
 mod store_edge;
 mod store_node;
+mod threads;
 mod timeline;
 mod transcripts;
 mod trash;

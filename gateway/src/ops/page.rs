@@ -326,7 +326,8 @@ impl Operation for GetPage {
         };
         let found = cx.send_read(request).await?;
         let named = [found.nodes.as_slice(), &found.retired].concat();
-        let names = cx.names_of(&named, &[&found.turns], &[]).await;
+        let mut names = cx.names_of(&named, &[&found.turns], &[]).await;
+        names.keeps_line_breaks = true;
         // A node of release 0.1 responds with its ordinary briefing.
         let length = found.page_length.map_or(usize::MAX, |length| length as usize);
         let (shown, others) = found.nodes.split_at(length.min(found.nodes.len()));
@@ -402,7 +403,9 @@ impl Operation for RecallForPrompt {
             ..Default::default()
         };
         let found = cx.send_read(request).await?;
-        let (names, passages) = (cx.names_in(&found).await, PassageFinder::new(&query));
+        let mut names = cx.names_in(&found).await;
+        names.keeps_line_breaks = true;
+        let passages = PassageFinder::new(&query);
         let lines_of = |id: &[u8]| -> Vec<ContextLine> {
             let threads = found.threads.iter().filter(|thread| thread.hit_id == id);
             let threads: Vec<ContextLine> = threads.filter_map(|thread| thread_line(&names, thread)).collect();

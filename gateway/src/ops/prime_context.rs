@@ -317,11 +317,30 @@ fn items(found: &wire::PrimeReply, rules: &[&[u8]], passages: &PassageFinder, na
     in_order(ranked)
 }
 
+/// False for the line of a conflict, which has words of two memories.
+fn has_lines(memory: &wire::Memory, line: &wire::PrimeItem) -> bool {
+    if !memory.content.trim().contains('\n') {
+        return false;
+    }
+    let joined = Vec::from_iter(memory.content.split_whitespace()).join(" ");
+    joined.contains(line.text.trim_matches('…'))
+}
+
 /// The lines and turns by their priority.
 pub(super) fn lines(found: &wire::PrimeReply, rules: &[&[u8]], names: &Names<'_>) -> Vec<Item> {
     let lines = Lines { names, weak: false };
     let by_id: BTreeMap<_, _> = memories(found).collect();
     let line_of = |line: &wire::PrimeItem| match by_id.get(line.memory_id.as_slice()) {
+        // The node has put its text on one line, which would join the commands of a script.
+        Some((hit, memory)) if names.keeps_line_breaks && has_lines(memory, line) => {
+            let bytes_max = if line.text.contains('…') {
+                line.text.len()
+            } else {
+                usize::MAX
+            };
+            let text = PassageFinder::default().excerpt(&memory.content, bytes_max);
+            Some(lines.memory(hit, memory, &text))
+        }
         Some((hit, memory)) => Some(lines.memory(hit, memory, &line.text)),
         None => found
             .quotes

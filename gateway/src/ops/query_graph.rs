@@ -1,16 +1,20 @@
+use waggle_config::limits::TOKEN_BUDGET_DEFAULT;
+use waggle_domain::governance::repositories::ALL;
 use waggle_language::passage::PassageFinder;
 use wire::query_request::Mode;
 
 use super::prelude::*;
 use super::recall_items::{Layout, closest, items};
 use crate::cursor::Left;
-use crate::response::{Count, shorten};
+use crate::response::{BYTES_PER_TOKEN, Count, shorten};
 
 /// How much of the query the response repeats.
 const ECHO_BYTES_MAX: usize = 200;
 const QUERIES_MAX: usize = 5;
 /// The part of an agent's budget that shows what came of the best hit.
 const THREAD_ONE_IN: u32 = 3;
+const FOLDED: &str =
+    "[and N similar] stands for older notes that differ only in their numbers; a larger token_budget lists them";
 const HOW_TO_LIST: &str = "`since` without a query lists a period's changes, and `by` names one writer, or me";
 
 #[derive(Deserialize, JsonSchema)]
@@ -210,12 +214,10 @@ impl Operation for QueryGraph {
             } else {
                 0
             },
-            // Several queries' hits are ranked anew, and their discussions could overlap.
-            reply_bytes: if wants_thread && queries.len() == 1 {
-                self.paging.bytes()
-            } else {
-                0
-            },
+            reply_bytes: if wants_thread { self.paging.bytes() } else { 0 },
+            parses_query: compact,
+            // Whoever names a budget or an order wants the whole series.
+            folds_repeats: wants_thread && self.paging.bytes() as usize == BYTES_PER_TOKEN * TOKEN_BUDGET_DEFAULT,
             since: self.since.map(|at| at.0),
             place: self.place.0,
             writer,
@@ -280,13 +282,17 @@ impl Operation for QueryGraph {
         let mut notes = [output.warnings.as_slice(), &[hint]].concat();
         names_arguments &= cx.caller.identity.end_user.is_none();
         notes.extend(names_arguments.then(|| HOW_TO_LIST.to_owned()));
-        let has_default_project =
-            !cx.names_project && !cx.scope.project.is_empty() && cx.caller.identity.end_user.is_none();
-        if compact && has_default_project && (found.weak || !found.empty_reason.is_empty()) {
-            notes.push(
-                "only this connection's project was searched; with the project .all, other projects are too".to_owned(),
-            );
+        let has_one_project =
+            !cx.scope.project.is_empty() && !cx.call.is_for_team && cx.caller.identity.end_user.is_none();
+        let is_unanswered = found.weak || !found.empty_reason.is_empty();
+        if compact && has_one_project && is_unanswered && !found.hint.contains(ALL) {
+            let which = if cx.names_project { "this" } else { "this connection's" };
+            notes.push(format!(
+                "only {which} project was searched; with the project .all, other projects are too"
+            ));
         }
+        notes.extend(super::threads::note_on_gaps(&found.threads));
+        notes.extend(found.nodes.iter().any(|hit| hit.similar > 0).then(|| FOLDED.to_owned()));
         let mut items = cx.unseen(items(
             &found,
             &passages,
@@ -310,6 +316,9 @@ impl Operation for QueryGraph {
         reply.answer.read_stamp = found.read_at.map_or(0, |point| point.stamp);
         reply.answer.passages = passages;
         reply.answer.is_weak = found.weak;
+        // News have notes before conversations, so they follow the time only if they are all of one kind.
+        let is_by_time = !found.is_news || found.nodes.is_empty() || found.turns.is_empty();
+        reply.answer.is_timeline = request.query.trim().is_empty() && is_by_time;
         reply.answer.more = (compact && found.more) || found.memories_beyond + found.turns_beyond > 0;
         reply.answer.beyond = Left {
             nodes: u16::try_from(found.memories_beyond).unwrap_or(u16::MAX),

@@ -69,6 +69,7 @@ pub(super) fn items(
             .map(|lines| lines.memory(hit, memory, &value.node.content));
         let mut item = ranked(Item::memory(list!(Recall.nodes), value, &memory.id), false, &memory.id).1;
         item.sort_key = layout.order.key(said_at(memory), 0);
+        item.said_at = said_at(memory);
         let mut notes = threads
             .iter()
             .flat_map(|thread| &thread.notes)
@@ -86,7 +87,9 @@ pub(super) fn items(
             && found.turns.iter().any(|turn| {
                 hit.turn_ids.contains(&turn.turn_id) || (turn.turn_id == memory.said_in && !turn.truncated)
             });
-        let turn = quoting_turn(hit, memory, &found.turns).filter(|turn| !quoted.contains_key(turn));
+        // A turn is shown on one line, so it cannot stand for a note of several.
+        let has_lines = layout.compact && memory.content.trim().contains('\n');
+        let turn = quoting_turn(hit, memory, &found.turns).filter(|turn| !has_lines && !quoted.contains_key(turn));
         items.push(match (line, turn) {
             (Some(_), Some(turn)) => {
                 quoted.insert(turn, (&memory.id, item.into_line(String::new())));
@@ -102,6 +105,7 @@ pub(super) fn items(
         let item = Item::turn(list!(Recall.replay_hits), (&sides[0]).into(), &sides[0].turn_id);
         let (rank, mut item) = ranked(item, true, &sides[0].turn_id);
         item.sort_key = layout.order.key(sides[0].observed_at, sides[0].turn_index);
+        item.said_at = sides[0].observed_at;
         let item = match &lines {
             Some(lines) => {
                 let line = |side: &wire::TurnHit| match memory_of(side) {

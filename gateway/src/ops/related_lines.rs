@@ -15,8 +15,8 @@ output! {
         age: String,
         /// It no longer holds.
         retired?: bool,
-        /// `.all` for a line of the whole team, which only a write to that project supersedes.
-        project?: &'static str,
+        /// `.all` for a line of the whole team, or for an agent the name of another project. Only a write there supersedes it.
+        project?: String,
     }
 }
 
@@ -40,7 +40,7 @@ pub(super) async fn of(cx: &Context<'_>, hits: &[wire::NodeHit]) -> Vec<RelatedL
             text: format!("{handle} {age} {marks}{text}"),
             content: memory.content.clone(),
             age,
-            project: "",
+            project: String::new(),
             retired: memory.state == "closed",
         })
     };

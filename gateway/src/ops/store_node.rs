@@ -1,3 +1,4 @@
+use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::repositories::ALL;
 use waggle_domain::graph::attributes::MemoryAttributes;
@@ -155,10 +156,10 @@ impl Stored {
         let stored = reply.stored.unwrap_or_default();
         let memory = stored.memory.clone().unwrap_or_default();
         let mut nearest = Box::pin(related_lines::of(cx, &reply.nearest)).await;
-        let has_project = |memory: &wire::Memory| memory.scope.as_ref().is_some_and(|scope| !scope.project.is_empty());
         for (line, other) in nearest.iter_mut().zip(reply.nearest.iter().flat_map(|hit| &hit.memory)) {
-            if has_project(&memory) && !has_project(other) {
-                line.project = ALL;
+            let project = project_of(other);
+            if name_key(project) != name_key(project_of(&memory)) {
+                line.project = if project.is_empty() { ALL } else { project }.to_owned();
             }
         }
         let is_masked = stored.created && memory.content.matches(PLACEHOLDER).count() > placeholders;
@@ -191,6 +192,10 @@ impl Stored {
             possible_duplicates: reply.possible_duplicates.into_iter().map(Into::into).collect(),
         })
     }
+}
+
+fn project_of(memory: &wire::Memory) -> &str {
+    memory.scope.as_ref().map_or("", |scope| &scope.project)
 }
 
 async fn lost_race(cx: &Context<'_>, rivals: &[wire::NodeHit]) -> Fault {

@@ -8,6 +8,9 @@ use super::quote::{self, KEEP_OUT, LACKS_REQUEST, Quote, WORDS_HIDDEN};
 use super::related_lines::{self, RelatedLine};
 use super::store_node::{Validity, not_blank};
 
+const REPLACED: &str = "nothing was changed, because that memory has been replaced. If your text should hold instead of its \
+                        successor's, update the successor.";
+
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct UpdateNode {
     node_id: Id,
@@ -92,6 +95,7 @@ impl Operation for UpdateNode {
             id: self.node_id.to_vec(),
             expected_version: self.expected_version.map(|version| version.0),
             note: self.reason.0,
+            refuses_replaced: cx.surface == Surface::Agent,
             ..changes
         };
         let quote = quote::text_of(cx, self.request)?;
@@ -99,6 +103,13 @@ impl Operation for UpdateNode {
         let is_quoted = quote.as_ref().is_some_and(|quote| !quote.is_empty());
         request.request = quote;
         let reply = cx.send(request).await?;
+        if reply.successor.is_some() {
+            let mut what = REPLACED.to_owned();
+            for line in Box::pin(related_lines::of(cx, reply.successor.as_slice())).await {
+                what += &format!("\n{}", line.text);
+            }
+            return Err(Fault::new("version_conflict", what).with_field("node_id"));
+        }
         let memory = reply.memory.unwrap_or_default();
         let mut warnings = warnings([
             (reply.has_hidden_words, WORDS_HIDDEN),

@@ -4,18 +4,19 @@ use serde_json::Value;
 use waggle_language::passage::PassageFinder;
 
 use super::{Answer, BYTES_PER_TOKEN, Fitted, Item, NOTICE, Place, shorten, sorted};
+use crate::model::time;
 
 /// Lines of a weak result for an agent.
 const WEAK_LINES_MAX: usize = 3;
 /// Room for the last line.
-const FOOTER_BYTES: usize = 90;
+const FOOTER_BYTES: usize = 100;
 
 impl Item {
     pub(crate) fn line(&self) -> &str {
         self.value.as_str().unwrap_or_default()
     }
 
-    /// Its lines, without those that continue a section.
+    /// Its lines, without those that continue a section or a note.
     fn hits(&self) -> usize {
         self.line().lines().filter(|line| !line.starts_with(' ')).count()
     }
@@ -63,7 +64,7 @@ impl Answer {
             *notes = shorten(notes, bytes_max / 2).0 + "\n";
         }
         let titles: usize = self.sections.iter().map(|title| title.len() + "## \n".len()).sum();
-        let mut room = bytes_max.saturating_sub(notes.len() + titles + FOOTER_BYTES);
+        let mut room = bytes_max.saturating_sub(notes.len() + titles + FOOTER_BYTES + self.closing.len());
         let mut lines_left = if self.is_weak { WEAK_LINES_MAX } else { usize::MAX };
         if let Some(first) = self.items.first_mut().filter(|first| first.line().len() >= room) {
             first.value = format!(
@@ -80,13 +81,8 @@ impl Answer {
         });
         let (shown, rest) = self.items.split_at(fitting.count());
         let mut text = self.plain_text(&sorted(shown)).unwrap_or_default();
-        let more = if self.more && self.lines_unread == 0 { "+" } else { "" };
-        match self.lines_unread + rest.iter().map(Item::hits).sum::<usize>() {
-            0 if shown.is_empty() => {}
-            0 => text += &format!("({NOTICE})"),
-            left if self.is_weak => text += &format!("({NOTICE}; {left}{more} more weak lines left out)"),
-            left => text += &format!("({NOTICE}; {left}{more} more lines need a larger token_budget)"),
-        }
+        text += &self.footer(shown, rest);
+        text += &self.closing;
         Fitted {
             structured: Value::Object(self.head.clone()),
             text,
@@ -99,6 +95,28 @@ impl Answer {
                 .filter_map(|item| item.turn)
                 .collect(),
         }
+    }
+
+    /// Says what was left out, and how to get it. An agent that counts from a list must know whether that is whole.
+    fn footer(&self, shown: &[Item], rest: &[Item]) -> String {
+        let left = self.lines_unread + rest.iter().map(Item::hits).sum::<usize>();
+        let more = if self.more && self.lines_unread == 0 { "+" } else { "" };
+        let (Some(first), Some(last)) = (shown.first(), shown.last()) else {
+            return match left {
+                0 => String::new(),
+                left => format!("({NOTICE}; {left}{more} more lines need a larger token_budget)"),
+            };
+        };
+        // If all lines have one time, the list would start again where it did.
+        let can_continue = self.is_timeline && last.said_at < first.said_at;
+        let advice = match left {
+            0 if !self.more => return format!("({NOTICE})"),
+            _ if can_continue => format!("older lines follow: repeat with as_of {}", time(last.said_at)),
+            0 => "the list is cut: narrow it, or read on with memory_replay".to_owned(),
+            left if self.is_weak => format!("{left}{more} more weak lines left out"),
+            left => format!("{left}{more} more lines need a larger token_budget"),
+        };
+        format!("({NOTICE}; {advice})")
     }
 
     pub(super) fn plain_text(&self, items: &[Item]) -> Option<String> {

@@ -153,7 +153,14 @@ fn object_len(text: &str) -> usize {
 fn text_results(text: &str) -> Vec<Range<usize>> {
     let mut ranges = Vec::new();
     let mut blocks: Vec<Range<usize>> = Vec::new();
+    let mut is_in_item = false;
     for (offset, line) in lines(text) {
+        // A note or a section continues on indented lines.
+        if is_in_item && line.starts_with("  ") {
+            ranges.push(offset..offset + line.len());
+            continue;
+        }
+        is_in_item = plain_item_start(line).is_some();
         let trimmed = line.trim();
         let is_error = trimmed.split_once(": ").is_some_and(|(code, _)| ERROR_CODES.has(code));
         let fields = if is_error || is_cited_item(trimmed) {

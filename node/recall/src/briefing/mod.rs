@@ -30,6 +30,8 @@ use summary::Class;
 
 pub use changes::{recently_retired, stored_since};
 pub use failures::{RecurringFailure, recurring_failures};
+#[doc(hidden)]
+pub use nearest::nearest_in_open_projects;
 pub use nearest::{Nearest, nearest_lines, nearest_retired, nearest_to};
 pub use page::{Page, page, page_in};
 pub use profile::{ProfileLine, profile, profile_within};
@@ -151,7 +153,7 @@ pub fn compose_within(source: Source<'_>, request: &Request, quotes: &[(Quote, V
         sections: Vec::new(),
         memories: sections.memories(),
         conflicts: conflicts.into_iter().map(|(link, ..)| link).collect(),
-        empty: why_empty(&recall, by_query),
+        empty: why_empty(&recall, request),
         unknown_project: unknown_project(source.rows, &request.scope.project),
         recall,
     };
@@ -248,9 +250,14 @@ fn open_conflicts(
         .collect()
 }
 
-fn why_empty(recall: &Recall, by_query: bool) -> Empty {
+fn why_empty(recall: &Recall, request: &Request) -> Empty {
+    let by_query = !request.query.trim().is_empty();
     let (reason, hint) = match &recall.empty {
         Some(empty) if by_query || empty.reason == Empty::WARMING => return empty.clone(),
+        _ if request.personal_projects.is_some() => (
+            "no_memories_in_scope",
+            "nothing is noted about this person yet; query_graph searches all projects",
+        ),
         _ if recall.total_in_scope > 0 => (
             "all_closed",
             "nothing here is for a briefing; query_graph searches documents and conversations, and with include_invalidated what has ended",

@@ -6,6 +6,9 @@ use std::collections::BTreeSet;
 use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::owner::is_end_user;
+use waggle_domain::governance::members::Access;
+use waggle_domain::governance::projects::Projects;
+use waggle_domain::governance::repositories::is_shared_name;
 use waggle_domain::graph::memory::{Memory, Vector};
 
 use super::relevance::read_line;
@@ -17,6 +20,8 @@ use crate::project::{Candidate, ranked, select};
 use crate::rank::durability::cosine;
 
 const LINES_MAX: usize = 5;
+/// Further lines from other projects.
+const ELSEWHERE_MAX: usize = 3;
 /// Below this, a retired rule is on another subject, however few lines the project has.
 const RETIRED_MIN: f32 = 0.35;
 /// A rule's successor is often in quite other words, while a changed fact names its subject again.
@@ -51,14 +56,57 @@ pub fn nearest_to(
     vector: Option<&Vector>,
     except: &[MemoryId],
 ) -> Nearest {
-    let is_rule = written.attributes().is_binding(written.kind);
-    let probe = Probe {
-        text: &written.content,
-        vectors: Vec::from_iter(vector),
-        is_rule,
-        floor: if is_rule { RULE_MIN } else { FACT_MIN },
-    };
-    nearest(source, request, &probe, except)
+    nearest(source, request, &Probe::of(written, vector), except, Vec::new())
+}
+
+/// As [`nearest_to`], with the nearest lines of the other open projects in the index, if the memory is in an open project too.
+/// Marketing may store a new price whose old one is a note of Sales. The writer of a private note is shown no such line, because
+/// replacing that would publish their text.
+#[doc(hidden)]
+pub fn nearest_in_open_projects(
+    source: Source<'_>,
+    request: &Request,
+    written: &Memory,
+    vector: Option<&Vector>,
+    except: &[MemoryId],
+) -> Nearest {
+    let settings = source.rows.project_settings();
+    let own = request.scope.project_key();
+    let mut others = Vec::new();
+    if is_open(&settings, &own) {
+        let keys = source.index.read().project_keys();
+        others.extend(keys.into_iter().filter(|key| *key != own && is_open(&settings, key)));
+    }
+    nearest(source, request, &Probe::of(written, vector), except, others)
+}
+
+fn is_open(settings: &Projects, key: &str) -> bool {
+    is_shared_name(key)
+        && settings.list().admits(key)
+        && settings.access(key) == Access::Open
+        && !settings.is_finished(key)
+}
+
+impl<'a> Probe<'a> {
+    fn of(written: &'a Memory, vector: Option<&'a Vector>) -> Self {
+        let is_rule = written.attributes().is_binding(written.kind);
+        Self {
+            text: &written.content,
+            vectors: Vec::from_iter(vector),
+            is_rule,
+            floor: if is_rule { RULE_MIN } else { FACT_MIN },
+        }
+    }
+
+    fn may_replace(&self, summary: &Summary, request: &Request) -> bool {
+        match summary.class_at(request.now) {
+            // Superseding a section would end all else that it says.
+            Class::Suggested | Class::Document => false,
+            Class::Demoted => !self.is_rule,
+            Class::Said => !self.is_rule && !summary.is(Kind::Entity) && !summary.is(Kind::Question),
+            _ => !self.is_rule || summary.weight > 0,
+        }
+    }
 }
 
 /// The five current lines that are nearest to `vector`, however far, and then a retired rule if it is as near. Without a vector
@@ -75,7 +123,7 @@ pub fn nearest_lines(
         is_rule: true,
         floor: NO_VECTOR,
     };
-    nearest(source, request, &probe, except).memories
+    nearest(source, request, &probe, except, Vec::new()).memories
 }
 
 /// The five retired rules of the project or the whole team that are nearest to any of `vectors`.
@@ -90,24 +138,35 @@ pub fn nearest_retired(source: Source<'_>, request: &Request, vectors: &[&Vector
     found.filter_map(|id| source.rows.memory(id)).take(LINES_MAX).collect()
 }
 
-fn nearest(source: Source<'_>, request: &Request, probe: &Probe<'_>, except: &[MemoryId]) -> Nearest {
-    let mut all = select(
-        source.rows,
-        source.index,
-        &replaceable(request),
-        &|summary| match summary.class_at(request.now) {
-            // Superseding a section would end all else that it says.
-            Class::Suggested | Class::Document => false,
-            Class::Demoted => !probe.is_rule,
-            Class::Said => !probe.is_rule && !summary.is(Kind::Entity) && !summary.is(Kind::Question),
-            _ => !probe.is_rule || summary.weight > 0,
-        },
-    );
+/// A line of `other_projects` is shown if it is among the five nearest of all, and never takes the place of the project's own.
+fn nearest(
+    source: Source<'_>,
+    request: &Request,
+    probe: &Probe<'_>,
+    except: &[MemoryId],
+    other_projects: Vec<String>,
+) -> Nearest {
+    let is_wanted = |summary: &Summary| probe.may_replace(summary, request);
+    let mut all = select(source.rows, source.index, &replaceable(request), &is_wanted);
+    let own = BTreeSet::from_iter(all.iter().map(|line| line.id));
+    if !other_projects.is_empty() {
+        let filter = Filter {
+            tenant_wide: false,
+            projects: Some(other_projects),
+            ..Filter::current(request.now)
+        };
+        all.extend(select(source.rows, source.index, &filter, &is_wanted));
+    }
     all.retain(|line| !except.contains(&line.id) && !has_wider_copy(source, line));
     let (scored, is_by_keywords) = by_similarity(source, &all, probe);
     let mut memories: Vec<Memory> = Vec::new();
+    let mut elsewhere = 0;
     let mut floor = RETIRED_MIN;
     for (score, candidate) in scored {
+        let is_own = own.contains(&candidate.id);
+        if !is_own && (score < FACT_MIN || elsewhere == ELSEWHERE_MAX || memories.len() >= LINES_MAX) {
+            continue;
+        }
         // Two clauses of one sentence are one line.
         if let Some(line) = read_line(source, request, candidate)
             && memories
@@ -115,8 +174,9 @@ fn nearest(source: Source<'_>, request: &Request, probe: &Probe<'_>, except: &[M
                 .all(|known| known.content != line.content || known.scope.project != line.scope.project)
         {
             memories.push(line);
+            elsewhere += usize::from(!is_own);
         }
-        if memories.len() == LINES_MAX {
+        if memories.len() - elsewhere == LINES_MAX {
             floor = floor.max(score);
             break;
         }

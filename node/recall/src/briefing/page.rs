@@ -283,7 +283,8 @@ pub(super) fn is_needed(summary: &Summary) -> bool {
 /// end users keeps its place.
 pub(super) fn prefers_own_lines(request: &Request) -> bool {
     let project = request.scope.project_key();
-    !project.is_empty() && project != ALL && project != THIS_SITE && !is_end_user(&project)
+    let has_project = !project.is_empty() && project != ALL && project != THIS_SITE && !is_end_user(&project);
+    has_project || request.personal_projects.is_some()
 }
 
 pub(super) fn lay_out(

@@ -76,6 +76,19 @@ impl IndexCache {
             .collect()
     }
 
+    /// The parts of a tenant whose indexes are loaded.
+    #[doc(hidden)]
+    pub fn loaded_parts(&self, home: &Home) -> Vec<Part> {
+        let entries = self.entries.lock();
+        let mut parts = Vec::new();
+        for ((owner, part), entry) in &entries.by_home {
+            if owner == home && !entry.loading {
+                parts.push(part.clone());
+            }
+        }
+        parts
+    }
+
     /// An index that is loaded, without counting that as a use.
     pub fn peek(&self, home: &Home, part: &Part) -> Option<Handle> {
         let entries = self.entries.lock();

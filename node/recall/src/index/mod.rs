@@ -37,6 +37,7 @@ mod statements;
 mod terms;
 mod top;
 mod turns;
+mod wording;
 
 use std::collections::HashMap;
 use std::hash::BuildHasher as _;
@@ -51,6 +52,7 @@ use crate::vectors::{NO_ROW, Vectors};
 use chains::{Chains, NO_CHAIN};
 use columns::{Also, Columns, Lists, NEVER, Row, flag};
 use names::{Names, Speakers};
+pub(crate) use search::Focus;
 use segments::Segments;
 use terms::Words;
 

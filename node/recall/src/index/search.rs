@@ -43,6 +43,15 @@ pub(super) struct Segment<'a> {
     pub(super) passed: usize,
 }
 
+/// What a search knows beside its query.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Focus<'a> {
+    /// Only these items are searched.
+    pub(crate) among: Option<&'a HashSet<Item>>,
+    /// This speaker's turns get no score for the name with which they all start.
+    pub(crate) speaker: Option<&'a str>,
+}
+
 /// What the keyword lane found.
 pub(super) struct ByWords {
     pub(super) lanes: Vec<Lane>,
@@ -60,7 +69,7 @@ impl TenantIndex {
 
     /// As [`Self::search`], among the documents that `permissions` allow.
     pub fn search_permitted(&self, query: &IndexQuery<'_>, permissions: Option<&Permissions>) -> IndexAnswer {
-        self.search_with(query, permissions, None, None)
+        self.search_with(query, permissions, None, Focus::default())
     }
 
     /// As [`Self::search_permitted`]. An index that holds its vectors ignores `external`.
@@ -70,7 +79,7 @@ impl TenantIndex {
         permissions: Option<&Permissions>,
         external: External<'_>,
     ) -> IndexAnswer {
-        self.search_among(query, permissions, external, None)
+        self.search_among(query, permissions, external, Focus::default())
     }
 
     /// As [`Self::search_external`], among some of the items.
@@ -79,9 +88,9 @@ impl TenantIndex {
         query: &IndexQuery<'_>,
         permissions: Option<&Permissions>,
         external: External<'_>,
-        among: Option<&HashSet<Item>>,
+        focus: Focus<'_>,
     ) -> IndexAnswer {
-        self.search_with(query, permissions, self.external.then_some(external), among)
+        self.search_with(query, permissions, self.external.then_some(external), focus)
     }
 
     fn search_with(
@@ -89,7 +98,7 @@ impl TenantIndex {
         query: &IndexQuery<'_>,
         permissions: Option<&Permissions>,
         external: Option<External<'_>>,
-        among: Option<&HashSet<Item>>,
+        focus: Focus<'_>,
     ) -> IndexAnswer {
         self.with_segments(|indexes| {
             let mut scratches: Vec<Scratch> = indexes.iter().map(|_| Scratch::default()).collect();
@@ -99,7 +108,7 @@ impl TenantIndex {
             let marked = indexes.iter().zip(&mut scratches).map(|(index, scratch)| {
                 let filter = Compiled::new(query.filter, &index.names).permitted(permissions, &index.names);
                 let (in_scope, mut passed) = filter.mark(index, &mut scratch.passes);
-                if let Some(among) = among {
+                if let Some(among) = focus.among {
                     keep(&mut scratch.passes, |slot| among.contains(&index.columns.item[slot]));
                     passed = count(&scratch.passes);
                 }
@@ -118,7 +127,7 @@ impl TenantIndex {
                 }
             });
             let mut segments: Vec<Segment<'_>> = marked.collect();
-            self.search_segments(indexes, &mut segments, query, external, &mut answer);
+            self.search_segments(indexes, &mut segments, query, external, focus.speaker, &mut answer);
             SCRATCH.set(scratches.swap_remove(largest.unwrap_or(0)));
             answer
         })
@@ -130,6 +139,7 @@ impl TenantIndex {
         segments: &mut [Segment<'_>],
         query: &IndexQuery<'_>,
         external: Option<External<'_>>,
+        speaker: Option<&str>,
         answer: &mut IndexAnswer,
     ) {
         let terms = text::query_terms(query.text);
@@ -141,7 +151,7 @@ impl TenantIndex {
             answer.candidates = answer.counts.passed;
             return;
         }
-        let by_words = search_words(indexes, segments, query, &terms);
+        let by_words = search_words(indexes, segments, query, &terms, speaker);
         for Segment { index, scratch, .. } in segments.iter_mut() {
             scratch.meaning.clear();
             scratch.meaning.resize(index.columns.len(), f32::NAN);
@@ -205,12 +215,46 @@ impl TenantIndex {
     }
 }
 
+/// Scores a speaker's own turns again by the query's other words. What others say about that person still matches by the name.
+fn score_without_name(
+    index: &TenantIndex,
+    name: &str,
+    terms: &[Weighted<'_>],
+    collection: Collection<'_>,
+    scores: &mut [f32],
+) {
+    let Some(speaker) = index.names.speakers.find(name) else {
+        return;
+    };
+    let of_name = text::query_terms(name).terms;
+    let mut others = Vec::new();
+    let mut frequencies = Vec::new();
+    for (term, frequency) in terms.iter().zip(collection.frequencies) {
+        if of_name.iter().all(|part| part.text != term.text) {
+            others.push(Weighted { ..*term });
+            frequencies.push(*frequency);
+        }
+    }
+    let collection = Collection {
+        frequencies: &frequencies,
+        ..collection
+    };
+    let mut without_name = vec![0.0; scores.len()];
+    index.lexicon.score(&others, &collection, &mut without_name);
+    for (slot, score) in without_name.into_iter().enumerate() {
+        if index.columns.speaker[slot] == speaker {
+            scores[slot] = score;
+        }
+    }
+}
+
 /// BM25, with the terms' frequencies and the average length of all segments together.
 fn search_words(
     indexes: &[&TenantIndex],
     segments: &mut [Segment<'_>],
     query: &IndexQuery<'_>,
     terms: &QueryTerms,
+    speaker: Option<&str>,
 ) -> ByWords {
     let weighted: Vec<Weighted<'_>> = terms
         .terms
@@ -249,6 +293,9 @@ fn search_words(
         scratch.words.clear();
         scratch.words.resize(index.columns.len(), 0.0);
         idf_share = index.lexicon.score(&weighted, &collection, &mut scratch.words);
+        if let Some(name) = speaker {
+            score_without_name(index, name, &weighted, collection, &mut scratch.words);
+        }
         index.best_by_words(query, scratch)
     });
     let lanes = lanes::best(indexes, found.collect(), query.tuning);

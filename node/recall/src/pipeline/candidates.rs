@@ -7,7 +7,7 @@ use waggle_domain::base::time::Millis;
 use waggle_language::text::cues::{names_subject, subject_terms};
 
 use super::request::Context;
-use crate::index::{External, Filter, Hit, IndexAnswer, IndexQuery, Preferences, QueryVector};
+use crate::index::{External, Filter, Focus, Hit, IndexAnswer, IndexQuery, Preferences, QueryVector};
 use crate::rank::Tuning;
 
 /// Hits that are looked at for one page. Memories and turns share a ranking, so it is a good deal more than is shown.
@@ -98,6 +98,22 @@ fn favour_period(cx: &Context<'_>, hits: &mut Vec<Hit>, mut within: Vec<Hit>) {
     hits.sort_by(|a, b| a.superseded.cmp(&b.superseded).then(b.score.total_cmp(&a.score)));
 }
 
+/// An item with a quoted phrase is a hit, however little the query's other words say for it.
+pub(super) fn add_exact(cx: &Context<'_>, hits: &mut Vec<Hit>) {
+    let Some(narrowing) = cx.request.narrowing.as_ref().filter(|narrowing| narrowing.is_exact) else {
+        return;
+    };
+    let mut missing = BTreeSet::from_iter(narrowing.items.iter().copied());
+    for hit in hits.iter() {
+        missing.remove(&hit.item);
+        for turn in &hit.turns {
+            missing.remove(&Item::Turn(*turn));
+        }
+    }
+    let room = HITS_MAX.saturating_sub(hits.len());
+    hits.extend(missing.into_iter().rev().take(room).map(|item| Hit::implied(item, 0.0)));
+}
+
 /// The query without the words that name its period.
 pub(super) fn without_time_words(cx: &Context<'_>) -> String {
     let time_words = cx.request.intent.words.iter().flat_map(|words| words.split(' '));
@@ -157,6 +173,9 @@ fn ask_index(cx: &Context<'_>, text: &str, filter: &Filter, (limit, tuning): (us
         candidates: cx.source.candidates,
     };
     let index = cx.source.index.read();
-    let among = request.narrowing.as_ref().map(|narrowing| &narrowing.items);
-    index.search_among(&query, cx.rows.permissions(), external, among)
+    let focus = Focus {
+        among: request.narrowing.as_ref().map(|narrowing| &narrowing.items),
+        speaker: request.speaker.as_deref(),
+    };
+    index.search_among(&query, cx.rows.permissions(), external, focus)
 }

@@ -101,7 +101,9 @@ fn around(cx: &Context<'_>, id: TurnId, mut room: usize, shown: &BTreeSet<TurnId
     let (earlier, later) = near.split_at(near.partition_point(|turn| turn.turn_index < own.turn_index));
 
     let mut wanted = vec![own];
-    for turn in later.iter().skip(1).filter_map(|turn| exchange::read(cx, turn.id)) {
+    // Without a turn that is shown elsewhere, the next one could seem to answer another question, so the thread ends there.
+    let later = later.iter().skip(1).take_while(|turn| !shown.contains(&turn.id));
+    for turn in later.filter_map(|turn| exchange::read(cx, turn.id)) {
         // "No." says much after a question.
         let is_answer = wanted.last().is_some_and(|last| last.text.trim_end().ends_with('?'));
         if is_answer || says_something(&turn) {
@@ -111,11 +113,12 @@ fn around(cx: &Context<'_>, id: TurnId, mut room: usize, shown: &BTreeSet<TurnId
             break;
         }
     }
-    let mut before = earlier.iter().rev().filter_map(|turn| exchange::read(cx, turn.id));
+    let earlier = earlier.iter().rev().take_while(|turn| !shown.contains(&turn.id));
+    let mut before = earlier.filter_map(|turn| exchange::read(cx, turn.id));
     wanted.extend(before.find(says_something));
 
     let mut turns = Vec::new();
-    for turn in wanted.into_iter().filter(|turn| !shown.contains(&turn.id)) {
+    for turn in wanted {
         let mut hit = exchange::context(cx, turn);
         hit.turn.text = mask_own_output(&hit.turn.text).into_owned();
         if size(&hit) > room {

@@ -15,7 +15,10 @@ pub mod narrowing;
 #[doc(hidden)]
 pub mod news;
 mod order;
+#[doc(hidden)]
+pub mod phrases;
 mod prompt;
+mod repeats;
 mod replaced;
 mod request;
 mod rerank;
@@ -31,8 +34,10 @@ mod thread;
 mod weak;
 mod withdrawn;
 
+use std::collections::BTreeMap;
+
 use parking_lot::RwLock;
-use waggle_domain::base::id::Item;
+use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::state::tables::typed::TenantRows;
 
 use crate::index::{Candidates, Filter, ListedActivity, TenantIndex};
@@ -106,12 +111,29 @@ pub fn recall(source: Source<'_>, request: &Request) -> Recall {
 
 /// Answers a question, and shows what came of its best matches in episodes.
 pub fn recall_with_threads(source: Source<'_>, request: &Request) -> (Recall, Vec<Thread>) {
+    let found = search(source, request);
+    (found.recall, found.threads)
+}
+
+/// All that a search finds.
+#[doc(hidden)]
+pub struct Searched {
+    pub recall: Recall,
+    pub threads: Vec<Thread>,
+    /// The entries that stand for further hits of their series, with the number of those.
+    pub similar: BTreeMap<MemoryId, u32>,
+}
+
+#[doc(hidden)]
+pub fn search(source: Source<'_>, request: &Request) -> Searched {
     let cx = Context::new(source, request);
 
     // Candidates and their scores.
     let mut found = candidates::search(&cx);
-    let weak = weak::is_weak(&cx, &found.answer);
+    let is_exact = request.narrowing.as_ref().is_some_and(|narrowing| narrowing.is_exact);
+    let weak = !is_exact && weak::is_weak(&cx, &found.answer);
     let mut hits = std::mem::take(&mut found.answer.hits);
+    candidates::add_exact(&cx, &mut hits);
     let memories = hits.iter().take(NOTES_COMPARED).filter_map(|hit| match hit.item {
         Item::Memory(id) => Some(id),
         Item::Turn(_) => None,
@@ -125,6 +147,10 @@ pub fn recall_with_threads(source: Source<'_>, request: &Request) -> (Recall, Ve
     }
     episodes::rank(&cx, found.query, &mut hits);
     rerank::apply(&cx, found.query, &mut hits);
+    let mut similar = BTreeMap::new();
+    if request.folds_repeats && request.narrowing.is_none() && !found.query.is_empty() {
+        similar = repeats::fold(&cx, &mut hits);
+    }
 
     // Order in time.
     let outdated = order::in_time(&cx, &mut hits);
@@ -186,5 +212,9 @@ pub fn recall_with_threads(source: Source<'_>, request: &Request) -> (Recall, Ve
         total_in_scope: cx.total_in_scope(),
         search: found.answer,
     };
-    (recall, threads)
+    Searched {
+        recall,
+        threads,
+        similar,
+    }
 }

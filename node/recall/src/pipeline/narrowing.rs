@@ -36,6 +36,8 @@ pub struct Narrowing {
     pub(super) items: HashSet<Item>,
     pub(super) writer: Option<Writer>,
     pub(super) has_place: bool,
+    /// Each of the items has a phrase that the query quotes.
+    pub is_exact: bool,
     /// Set if nothing has the place's name.
     pub(super) unknown_place: Option<Empty>,
     /// Earlier turns were not compared with the writer.

@@ -49,7 +49,10 @@ pub struct News {
 /// `None` if the search has answered the question, or nothing happened in its period.
 pub fn instead_of(source: Source<'_>, request: &Request, found: &Recall) -> Option<News> {
     let is_filtered = !request.kinds.is_empty() || !request.tags.is_empty() || request.strict_scope;
-    let has_place = request.narrowing.as_ref().is_some_and(|narrowing| narrowing.has_place);
+    let has_place = request
+        .narrowing
+        .as_ref()
+        .is_some_and(|narrowing| narrowing.has_place || narrowing.is_exact);
     if is_filtered || has_place || request.items != Items::Both || request.recorded_by().is_some() {
         return None;
     }

@@ -89,6 +89,15 @@ pub struct Request {
     /// Set if only a part of the scope is searched.
     #[doc(hidden)]
     pub narrowing: Option<Arc<Narrowing>>,
+    /// The speaker of a group whose words the query asks for. The vector is then that of the query without the name.
+    #[doc(hidden)]
+    pub speaker: Option<String>,
+    /// Many notes of one writer that differ only in their numbers are one hit.
+    #[doc(hidden)]
+    pub folds_repeats: bool,
+    /// For a briefing without a project: the keys of the reader's personal projects. Of the others, only the whole team's lines count.
+    #[doc(hidden)]
+    pub personal_projects: Option<Vec<String>>,
     /// The one thread that is wanted, by a turn in it.
     pub thread_of: Option<TurnId>,
     /// Names an item in a cursor.
@@ -129,6 +138,9 @@ impl Request {
             thread_bytes: 0,
             reply_bytes: 0,
             narrowing: None,
+            speaker: None,
+            folds_repeats: false,
+            personal_projects: None,
             thread_of: None,
             shown_key: |_| 0,
         }
@@ -229,7 +241,7 @@ impl<'a> Context<'a> {
                 };
                 Some([vec![project], others].concat())
             }
-            (_, "") => None,
+            (_, "") => request.personal_projects.clone(),
             // A session that nobody knows touched nothing: tenant-wide memory only, never everything.
             (_, session) => Some(touched_by(source.rows, session)),
         };

@@ -54,7 +54,9 @@ fn judge(cx: &Context<'_>, new: &Statement, old: &Statement, names: Option<&BTre
             _ => return None,
         },
         None if cosine >= cx.tuning.update_cosine && answers_anew(cx, new, old) => {
-            if shows_change(&new.text, &old.claim) {
+            // "The Pro plan now costs 65" has the words of a change for the Team plan too. Whoever stores a note can say what it
+            // supersedes, so nothing is guessed between two notes.
+            if shows_change(&new.text, &old.claim) && !(new.stored && old.stored) {
                 Revision::Replaces
             } else {
                 Revision::Precedes

@@ -50,6 +50,7 @@ pub(super) fn reply(
         }),
         more: recall.more,
         is_narrowed: request.narrowing.is_some(),
+        is_exact: request.narrowing.as_ref().is_some_and(|narrowing| narrowing.is_exact),
         weak: recall.weak,
         awaiting_vectors: recall.search.awaiting_vectors as u64,
         closest: recall.closest.iter().map(|entry| view.weak(entry)).collect(),
@@ -244,6 +245,7 @@ impl View<'_> {
             passage_start: hit.passage_start.and_then(|start| u32::try_from(start).ok()),
             imported: 0,
             folded_since: None,
+            similar: 0,
         }
     }
 

@@ -19,7 +19,7 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::passage::PassageFinder;
 use waggle_language::text::cues::informative_terms;
 use waggle_proto::wire;
-use waggle_recall::briefing::{is_suggestion, nearest_to, whole_sentence};
+use waggle_recall::briefing::{is_suggestion, nearest_in_open_projects, nearest_to, whole_sentence};
 use waggle_recall::index::Items;
 use waggle_recall::pipeline::{Request, Source, newest};
 use waggle_recall::rank::durability::cosine;
@@ -47,7 +47,18 @@ pub(super) fn with_project<T>(
     scope: &Scope,
     read: impl FnOnce(Source<'_>, Request) -> T,
 ) -> Result<T, CallError> {
-    let index = engine.index_for(shard, rows.tenant(), &Reach::Project(scope.project_key()))?;
+    with_reach(engine, rows, shard, scope, &Reach::Project(scope.project_key()), read)
+}
+
+fn with_reach<T>(
+    engine: &Engine,
+    rows: TenantRows<'_>,
+    shard: ShardId,
+    scope: &Scope,
+    reach: &Reach,
+    read: impl FnOnce(Source<'_>, Request) -> T,
+) -> Result<T, CallError> {
+    let index = engine.index_for(shard, rows.tenant(), reach)?;
     let source = Source {
         rows,
         index: &index,
@@ -88,13 +99,19 @@ pub(super) async fn nearest(
 ) -> Option<Neighbours> {
     wait_for_index(call, &scope).await?;
     except.push(written);
-    let shard = call.shard;
+    let (shard, is_agent) = (call.shard, call.is_agent);
     let found = call.read(move |engine, rows| {
         let Some(written) = rows.memory(written) else {
             return Ok(Neighbours::default());
         };
-        with_project(engine, rows, shard, &scope, |source, request| {
-            let nearest = nearest_to(source, &request, &written, vector.as_ref(), &except);
+        let reach = if is_agent {
+            Reach::ProjectAndLoaded(scope.project_key())
+        } else {
+            Reach::Project(scope.project_key())
+        };
+        with_reach(engine, rows, shard, &scope, &reach, |source, request| {
+            let find = if is_agent { nearest_in_open_projects } else { nearest_to };
+            let nearest = find(source, &request, &written, vector.as_ref(), &except);
             Neighbours {
                 lines: nearest
                     .memories

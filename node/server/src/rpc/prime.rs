@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use waggle_config::limits::NODES_MAX;
 use waggle_domain::base::kind::Role;
+use waggle_domain::governance::repositories::ALL;
 use waggle_domain::graph::memory::{Memory, Vector};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::passage::PassageFinder;
@@ -24,6 +25,8 @@ use crate::error::CallError;
 
 /// Memories, and turns, that a briefing's query finds for the default budget. A larger one gets more.
 const HITS_MIN: usize = 20;
+/// The projects of one person's memory that a first briefing draws on.
+const PERSONAL_PROJECTS_MAX: usize = 100;
 const CONFLICTS_CUT: &str = "conflicts_cut: there are more open conflicts; list_conflicts has them";
 const OTHERS_CUT: &str =
     "others_cut: more is off the page than is listed here; a search or the list of memories has the rest";
@@ -51,6 +54,10 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
     request.reader = message.personal.then(|| Arc::clone(&call.rights.viewer));
     if message.personal && fetched.cover.is_one_project() {
         request.preferences = Box::pin(preferences(&call)).await?;
+    }
+    let names_nothing = request.query.trim().is_empty() && request.scope.project.is_empty() && !call.is_for_team;
+    if call.is_agent && names_nothing && !message.page && !message.profile {
+        request.personal_projects = Box::pin(personal_projects(&call)).await?;
     }
     let quotes = if message.page || message.profile {
         Vec::new()
@@ -95,6 +102,25 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
             }),
             ..reply(rows, &request, composed, warnings)
         })
+    })
+    .await
+}
+
+/// A chat starts with a briefing that names nothing. In a company with many projects, a sample of them all would crowd out what is
+/// known about the person. `None` for a service, and in a tenant that lists no projects.
+async fn personal_projects(call: &Call) -> Result<Option<Vec<String>>, CallError> {
+    let Some(person) = &call.rights.viewer.person else {
+        return Ok(None);
+    };
+    let own = person.project();
+    call.read_few(move |_, rows| {
+        if !rows.project_settings().list().exists() {
+            return Ok(None);
+        }
+        let mut keys = rows.project_keys(&own, PERSONAL_PROJECTS_MAX);
+        keys.retain(|key| key.starts_with(&own));
+        keys.push(ALL.to_owned());
+        Ok(Some(keys))
     })
     .await
 }

@@ -16,7 +16,8 @@ use waggle_proto::wire::query_request::Mode;
 use waggle_proto::wire::{self, QueryReply, QueryRequest};
 use waggle_recall::index::{Candidates, Items, TenantIndex};
 use waggle_recall::pipeline::narrowing::{Narrowing, Writer};
-use waggle_recall::pipeline::{self, Recall, Request, Source};
+use waggle_recall::pipeline::phrases::{self, Phrases};
+use waggle_recall::pipeline::{self, Recall, Request, Searched, Source};
 use waggle_recall::rank::Tuning;
 
 use super::hits;
@@ -34,6 +35,9 @@ const TURNS_CUT: &str =
     "list_cut: only the latest conversations were compared with the writer; name a project or use `in`";
 const RERANK_CUT: &str = "rerank_cut: the time for reranking ran out, so the last hits are in their original order";
 const RERANK_SKIPPED: &str = "rerank_skipped: the node is busy, so hits are in their original order";
+const PHRASE_MISSING: &str = "phrase_not_found: no line has the quoted words exactly, so this is an ordinary search";
+const PHRASE_TOO_COMMON: &str =
+    "phrase_too_common: too many lines may have the quoted words, so this is an ordinary search";
 const THREAD_BYTES_MAX: usize = 64 * 1024;
 
 pub(super) async fn handle(engine: &Arc<Engine>, request: QueryRequest) -> Result<QueryReply, CallError> {
@@ -61,6 +65,7 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
     }
     let metadata = message.metadata.clone();
     let lists_news = message.lists_news;
+    let parses_query = message.parses_query;
     let place = message.place.clone();
     let writer = message.writer.clone().map(|writer| Writer {
         authors: writer.authors.into_iter().map(Principal).collect(),
@@ -93,8 +98,17 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
             reranker: slot.as_ref().map(|_| &model as pipeline::Reranker<'_>),
             ..fetched.source(engine, rows, &index)
         };
-        request.narrowing = Narrowing::of(source, &request, &place, writer).map(Arc::new);
-        let (recall, threads) = pipeline::recall_with_threads(source, &request);
+        let mut narrowing = Narrowing::of(source, &request, &place, writer);
+        let mut phrases = Phrases::None;
+        if parses_query {
+            phrases = phrases::narrow(source, &request, &mut narrowing);
+        }
+        request.narrowing = narrowing.map(Arc::new);
+        let Searched {
+            recall,
+            threads,
+            similar,
+        } = pipeline::search(source, &request);
         if lists_news && let Some(news) = pipeline::news::instead_of(source, &request, &recall) {
             let warnings = fetched.warnings(&request, &news.recall, &index);
             let mut listed = hits::of_news(engine, fetched.shard, rows, &request, news, warnings)?;
@@ -105,7 +119,19 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
         let was_skipped = reranker.is_some() && slot.is_none() && recall.entries.len() > 1;
         warnings.extend(was_skipped.then(|| RERANK_SKIPPED.to_owned()));
         warnings.extend(was_cut.get().then(|| RERANK_CUT.to_owned()));
+        warnings.extend((phrases == Phrases::Missing).then(|| PHRASE_MISSING.to_owned()));
+        warnings.extend((phrases == Phrases::TooCommon).then(|| PHRASE_TOO_COMMON.to_owned()));
         let mut reply = hits::reply(engine, fetched.shard, rows, &request, recall, warnings)?;
+        for (id, count) in similar {
+            let is_it = |memory: &wire::Memory| memory.id == id.bytes();
+            if let Some(hit) = reply
+                .nodes
+                .iter_mut()
+                .find(|hit| hit.memory.as_ref().is_some_and(is_it))
+            {
+                hit.similar = count;
+            }
+        }
         if let Some(access) = &deleter {
             super::forget::keep_deletable(rows, access, &mut reply);
         }
@@ -176,11 +202,23 @@ pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request
     if !engine.embedder.is_available() {
         warnings.push("lexical_only: no embedding model is loaded, words alone decide".to_owned());
     }
-    if !request.query.trim().is_empty() {
-        request.vector = engine
-            .embedder
-            .for_query(call.cache_scope(), request.query.trim().to_owned())
-            .await;
+    let cover = call.cover(Reach::of_search(&project_key)).await?;
+    let partial_index = if message.shows_warnings {
+        engine.warm_or_partial(&cover).await?
+    } else {
+        engine.warm(&cover).await?;
+        None
+    };
+    let mut meaning = request.query.trim().to_owned();
+    if message.parses_query
+        && partial_index.is_none()
+        && let Some((speaker, rest)) = Box::pin(named_speaker(call, &cover, &request)).await?
+    {
+        request.speaker = Some(speaker);
+        meaning = rest;
+    }
+    if !meaning.is_empty() {
+        request.vector = engine.embedder.for_query(call.cache_scope(), meaning).await;
     }
     let failure = engine.embedder.failure().filter(|_| request.vector.is_none());
     // A prompt has its own rule for what the model cannot read.
@@ -192,13 +230,6 @@ pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request
         return Err(CallError::not_leader(0));
     }
     warnings.extend(failure.map(|cause| format!("embedding_failed: {cause}")));
-    let cover = call.cover(Reach::of_search(&project_key)).await?;
-    let partial_index = if message.shows_warnings {
-        engine.warm_or_partial(&cover).await?
-    } else {
-        engine.warm(&cover).await?;
-        None
-    };
     let (candidates, fallback) = match partial_index {
         Some(_) => (None, Some(INDEX_WARMING.to_owned())),
         None => {
@@ -227,6 +258,23 @@ pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request
         warnings: fallback.into_iter().chain(warnings).collect(),
     };
     Ok((request, Arc::new(fetched)))
+}
+
+async fn named_speaker(call: &Call, cover: &Cover, request: &Request) -> Result<Option<(String, String)>, CallError> {
+    let (cover, request) = (cover.clone(), request.clone());
+    call.read(move |engine, rows| {
+        let index = engine.index(&cover)?;
+        let source = Source {
+            rows,
+            index: &index,
+            is_partial: false,
+            candidates: None,
+            reranker: None,
+            tuning: &engine.tuning,
+        };
+        Ok(phrases::speaker(source, &request))
+    })
+    .await
 }
 
 /// A repository's work is personal until it is listed or has a remote, and is not moved then.
@@ -330,6 +378,7 @@ fn checked(message: &QueryRequest, now: Millis) -> Result<Request, CallError> {
     if message.json_bytes_max > 0 {
         request.json_bytes_max = message.json_bytes_max as usize;
     }
+    request.folds_repeats = message.folds_repeats;
     request.explain = message.explain;
     request.may_list_period = message.shows_warnings;
     request.recorded_until = message.recorded_until.map(Millis);

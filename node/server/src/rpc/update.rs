@@ -15,7 +15,7 @@ use waggle_language::read::StatementInput;
 use waggle_proto::wire::{self, UpdateMemoryReply, UpdateMemoryRequest};
 
 use super::store_memory::compare::near_to;
-use super::store_memory::{CONTENT_BYTES_MAX, LABEL_BYTES_MAX, check_text, checked_metadata, possible};
+use super::store_memory::{CONTENT_BYTES_MAX, LABEL_BYTES_MAX, check_text, checked_metadata, possible, rivals};
 use super::views;
 use crate::call::Call;
 use crate::engine::Engine;
@@ -41,6 +41,15 @@ pub(super) async fn handle(
     super::forget::check_quote(request.request.as_deref())?;
     if request.valid_to == Some(UpdateMemory::NO_END.0) && Box::pin(undo_superseding(&call, id, &request)).await? {
         request.expected_version = None;
+    }
+    if request.refuses_replaced
+        && (request.content.is_some() || request.label.is_some())
+        && let Some(successor) = Box::pin(rivals::of_edit(&call.step(1), id)).await?
+    {
+        return Ok(UpdateMemoryReply {
+            successor: Some(successor),
+            ..UpdateMemoryReply::default()
+        });
     }
     let mut attempt = 0;
     let (outcome, near, before) = loop {
@@ -84,6 +93,7 @@ pub(super) async fn handle(
             has_hidden_words: privacy.has_hidden_words,
             lacks_request: privacy.lacks_request,
             overwritten: before.clone(),
+            successor: None,
             memory: Some(views::full_or_deleted(rows, id, engine.now(rows))),
             previous_version,
             conflicts: views::links(rows, &conflicts),

@@ -6,6 +6,7 @@ use waggle_domain::base::owner::PERSONAL;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::governance::permissions::{Permissions, Right};
+use waggle_domain::governance::repositories::is_shared_name;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_recall::cache::{Home, Part};
 
@@ -17,6 +18,8 @@ pub(crate) enum Reach {
     Tenant,
     /// A project under all its names, and the items without one. The empty key means only those.
     Project(String),
+    /// The same, and the other shared projects whose indexes are loaded. A write must not load those of a whole large tenant.
+    ProjectAndLoaded(String),
     /// All memories, without their words and vectors.
     Listing,
     /// The same of the preferences.
@@ -91,6 +94,14 @@ pub(crate) fn occupied_projects(rows: TenantRows<'_>, own: Option<Option<String>
     Some(occupied)
 }
 
+fn parts_of_project(rows: TenantRows<'_>, key: &str) -> Vec<(Part, usize)> {
+    let shared = rows.project("").map(|project| project.counters);
+    let has_shared = !key.is_empty() && shared.is_some_and(|count| count.memories() + count.turns > 0);
+    let keys = [key].into_iter().chain(has_shared.then_some(""));
+    let keys = keys.map(str::to_owned).chain(rows.searched_with(key));
+    keys.map(|key| (Part::Project(key), 0)).collect()
+}
+
 impl Engine {
     /// Whether a tenant has an index for each project. Qdrant answers for the whole tenant.
     pub(crate) fn divides(&self, rows: TenantRows<'_>) -> bool {
@@ -106,16 +117,25 @@ impl Engine {
         permissions: Option<&Permissions>,
     ) -> Cover {
         let (is_divided, mut may_be_cut, mut foreign) = (self.divides(rows), false, 0);
+        let home = Home {
+            shard,
+            tenant: rows.tenant().clone(),
+        };
         let parts = match reach {
             _ if !is_divided => vec![(Part::Whole, 0)],
             Reach::Listing => vec![(Part::listing(), 0)],
             Reach::Preferences => vec![(Part::Preferences, 0)],
-            Reach::Project(key) => {
-                let shared = rows.project("").map(|project| project.counters);
-                let has_shared = !key.is_empty() && shared.is_some_and(|count| count.memories() + count.turns > 0);
-                let keys = [key.as_str()].into_iter().chain(has_shared.then_some(""));
-                let keys = keys.map(str::to_owned).chain(rows.searched_with(key));
-                keys.map(|key| (Part::Project(key), 0)).collect()
+            Reach::Project(key) => parts_of_project(rows, key),
+            Reach::ProjectAndLoaded(key) => {
+                let mut parts = parts_of_project(rows, key);
+                for part in self.indexes.loaded_parts(&home) {
+                    let is_shared =
+                        matches!(&part, Part::Project(key) if is_shared_name(key)) && part != Part::listing();
+                    if is_shared && parts.iter().all(|(known, _)| *known != part) {
+                        parts.push((part, 0));
+                    }
+                }
+                parts
             }
             Reach::Tenant => match occupied_projects(rows, permissions.and_then(Permissions::only_personal)) {
                 None => vec![(Part::Whole, 0)],
@@ -133,10 +153,7 @@ impl Engine {
             },
         };
         Cover {
-            home: Home {
-                shard,
-                tenant: rows.tenant().clone(),
-            },
+            home,
             parts,
             is_divided,
             may_be_cut,

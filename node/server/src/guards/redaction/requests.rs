@@ -182,6 +182,7 @@ impl Redactable for wire::UpdateMemoryRequest {
             valid_from: _,
             valid_to: _,
             request: _,
+            refuses_replaced: _,
             attributes,
         } = self;
         redact_attributes(pass, namespace, attributes.as_mut())?;

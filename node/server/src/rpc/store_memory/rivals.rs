@@ -8,7 +8,7 @@ use tokio::sync::OwnedMutexGuard;
 use waggle_domain::base::id::{MemoryId, TenantId};
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::statement::Statement;
-use waggle_domain::graph::memory::Memory;
+use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::NodeHit;
 
@@ -41,6 +41,26 @@ fn latest_successor(rows: TenantRows<'_>, id: MemoryId) -> Option<Memory> {
     let next = |memory: &Memory| rows.resolved(memory.superseded_by?);
     let chain = std::iter::successors(rows.resolved(id), next);
     chain.skip(1).take(SUCCESSORS_MAX).last()
+}
+
+/// What has replaced a memory that has ended, so that an edit of it would be outdated at once. The hit is empty if the caller may not
+/// read that successor.
+pub(in crate::rpc) async fn of_edit(call: &Call, id: MemoryId) -> Result<Option<NodeHit>, CallError> {
+    let found = call.read_few(move |engine, rows| {
+        let now = engine.now(rows);
+        let is_replaced = |memory: Memory| memory.superseded_by.is_some() && memory.state_at(now) == State::Closed;
+        if !rows.resolved(id).is_some_and(is_replaced) {
+            return Ok(None);
+        }
+        let successor = latest_successor(rows, id).map(|successor| lines::view(rows, &successor, now));
+        Ok(Some(successor.unwrap_or_default()))
+    });
+    let found = found.await?;
+    // A retry gets its first outcome, whatever has happened since.
+    if found.is_some() && call.first_outcome().await?.is_some() {
+        return Ok(None);
+    }
+    Ok(found)
 }
 
 /// The successors of `replaced` that the writer has not named. Repeating the same change is no race.

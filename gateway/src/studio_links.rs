@@ -1,0 +1,19 @@
+//! The addresses at which Studio opens an item.
+
+pub(crate) fn memory(base_url: &str, id: &str) -> String {
+    link(base_url, &[("memory", id)])
+}
+
+pub(crate) fn conversation(base_url: &str, project: &str, session: &str) -> String {
+    link(
+        base_url,
+        &[("page", "conversations"), ("session", session), ("of", project)],
+    )
+}
+
+fn link(base_url: &str, route: &[(&str, &str)]) -> String {
+    let route = url::form_urlencoded::Serializer::new(String::new())
+        .extend_pairs(route)
+        .finish();
+    format!("{base_url}/studio/#{route}")
+}
