@@ -13,6 +13,7 @@ mod common;
 mod curation;
 mod erasure;
 mod federation;
+mod field;
 mod forget;
 mod handoff;
 mod history;

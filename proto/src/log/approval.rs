@@ -5,9 +5,10 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::governance::approval::{Approval, Approvals, Decide, Status};
 use waggle_domain::state::command::Entry;
 
+use super::field::persisted;
 use super::generated as pb;
-use super::malformed::{Malformed, tenant, texts, word};
-use super::message::{Persisted, from_messages, to_messages};
+use super::malformed::{Malformed, texts, word};
+use super::message::Persisted;
 
 /// A held entry is stored as bytes, because entries can contain rows. Those that do are refused, which bounds the nesting.
 pub(super) fn decode_held(bytes: &[u8]) -> Result<Entry, Malformed> {
@@ -18,27 +19,7 @@ pub(super) fn decode_held(bytes: &[u8]) -> Result<Entry, Malformed> {
     Entry::from_message(message)
 }
 
-impl Persisted for Decide {
-    type Message = pb::Decide;
-
-    fn to_message(&self) -> pb::Decide {
-        pb::Decide {
-            tenant: self.tenant.to_string(),
-            id: self.id,
-            approve: self.approve,
-            note: self.note.clone(),
-        }
-    }
-
-    fn from_message(m: pb::Decide) -> Result<Self, Malformed> {
-        Ok(Self {
-            tenant: tenant("decide.tenant", &m.tenant)?,
-            id: m.id,
-            approve: m.approve,
-            note: m.note,
-        })
-    }
-}
+persisted!(Decide as pb::Decide, "decide" { tenant, id, approve, note });
 
 impl Persisted for Approval {
     type Message = pb::Approval;
@@ -76,22 +57,4 @@ impl Persisted for Approval {
     }
 }
 
-impl Persisted for Approvals {
-    type Message = pb::Approvals;
-
-    fn to_message(&self) -> pb::Approvals {
-        pb::Approvals {
-            last_event: self.last_event,
-            forgotten_event: self.forgotten_event,
-            all: to_messages(&self.all),
-        }
-    }
-
-    fn from_message(m: pb::Approvals) -> Result<Self, Malformed> {
-        Ok(Self {
-            last_event: m.last_event,
-            forgotten_event: m.forgotten_event,
-            all: from_messages("approvals.all", m.all)?,
-        })
-    }
-}
+persisted!(Approvals as pb::Approvals, "approvals" { last_event, forgotten_event, all });

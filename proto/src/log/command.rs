@@ -1,22 +1,22 @@
 //! Entries and commands.
 
 use waggle_domain::base::format::FormatVersion;
-use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, PairId, Principal, RequestId, TurnId};
-use waggle_domain::base::kind::{Confidence, Kind, Origin, Relationship, Role};
+use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, Principal, RequestId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::{ApiKey, JoinToken, KeyId, Placement, Tenant};
 use waggle_domain::governance::approval::Review;
 use waggle_domain::state::clear::Clear;
 use waggle_domain::state::command::{
-    AttachVectors, Canonicalize, Command, DedupReason, Entry, JoinNode, LateVector, NewEvidence, NewLink, NewMemory,
-    NewSpan, NewTurn, NoteUse, Remember, Request, ResolveConflict, SimilarMemory, StoreLink, UpdateLink, UpdateMemory,
+    AttachVectors, Canonicalize, Command, Entry, JoinNode, LateVector, NewEvidence, NewLink, NewMemory, NewSpan,
+    NewTurn, NoteUse, Remember, Request, ResolveConflict, SimilarMemory, StoreLink, UpdateLink, UpdateMemory,
 };
 use waggle_domain::state::handoff::{RememberMessages, StoreMessages};
 use waggle_domain::state::import::ImportRecords;
 use waggle_domain::state::moving::MoveStep;
 
+use super::field::persisted;
 use super::generated as pb;
-use super::malformed::{Malformed, bounded, id, need, tenant, texts, word};
+use super::malformed::{Malformed, bounded, id, need, tenant, texts};
 use super::message::{Persisted, from_messages, needed, optional, to_messages};
 
 /// The format that this release writes, and the latest that it reads.
@@ -223,107 +223,14 @@ fn command_from_message(case: pb::entry::Command) -> Result<Command, Malformed> 
     })
 }
 
-impl Persisted for Remember {
-    type Message = pb::Remember;
+persisted!(Remember as pb::Remember, "remember" { tenant, scope, namespace, origin, pair, turns, memories, links });
 
-    fn to_message(&self) -> pb::Remember {
-        pb::Remember {
-            tenant: self.tenant.as_str().to_owned(),
-            scope: Some(self.scope.to_message()),
-            namespace: self.namespace.clone(),
-            origin: self.origin.number().into(),
-            pair: self.pair.bytes().to_vec(),
-            turns: to_messages(&self.turns),
-            memories: to_messages(&self.memories),
-            links: to_messages(&self.links),
-        }
-    }
+persisted!(NewTurn as pb::NewTurn, "turn" { id, role, text, observed_at, vector });
 
-    fn from_message(m: pb::Remember) -> Result<Self, Malformed> {
-        Ok(Self {
-            tenant: tenant("remember.tenant", &m.tenant)?,
-            scope: needed("remember.scope", m.scope)?,
-            namespace: m.namespace,
-            origin: word("remember.origin", m.origin, Origin::from_number)?,
-            pair: id("remember.pair", &m.pair, PairId::from_bytes)?,
-            turns: from_messages("remember.turns", m.turns)?,
-            memories: from_messages("remember.memories", m.memories)?,
-            links: from_messages("remember.links", m.links)?,
-        })
-    }
-}
-
-impl Persisted for NewTurn {
-    type Message = pb::NewTurn;
-
-    fn to_message(&self) -> pb::NewTurn {
-        pb::NewTurn {
-            id: self.id.bytes().to_vec(),
-            role: self.role.number().into(),
-            text: self.text.clone(),
-            observed_at: self.observed_at.0,
-            vector: Some(self.vector.to_message()),
-        }
-    }
-
-    fn from_message(m: pb::NewTurn) -> Result<Self, Malformed> {
-        Ok(Self {
-            id: id("turn.id", &m.id, TurnId::from_bytes)?,
-            role: word("turn.role", m.role, Role::from_number)?,
-            text: m.text,
-            observed_at: Millis(m.observed_at),
-            vector: needed("turn.vector", m.vector)?,
-        })
-    }
-}
-
-impl Persisted for NewMemory {
-    type Message = pb::NewMemory;
-
-    fn to_message(&self) -> pb::NewMemory {
-        pb::NewMemory {
-            id: self.id.bytes().to_vec(),
-            label: self.label.clone(),
-            content: self.content.clone(),
-            kind: self.kind.number().into(),
-            tags: self.tags.clone(),
-            source_prompt: self.source_prompt.clone(),
-            metadata: self.metadata.clone(),
-            confidence: self.confidence.number().into(),
-            valid_from: self.valid_from.map(|at| at.0),
-            default_valid_from: self.default_valid_from.map(|at| at.0),
-            valid_to: self.valid_to.map(|at| at.0),
-            due: self.due.map(|at| at.0),
-            statement: Some(self.statement.to_message()),
-            rules_version: self.rules_version,
-            evidence: Some(self.evidence.to_message()),
-            vector: Some(self.vector.to_message()),
-            similar: self.similar.as_ref().map(Persisted::to_message),
-        }
-    }
-
-    fn from_message(m: pb::NewMemory) -> Result<Self, Malformed> {
-        Ok(Self {
-            id: id("memory.id", &m.id, MemoryId::from_bytes)?,
-            label: m.label,
-            content: m.content,
-            kind: word("memory.kind", m.kind, Kind::from_number)?,
-            tags: texts("memory.tags", m.tags)?,
-            source_prompt: m.source_prompt,
-            metadata: m.metadata,
-            confidence: word("memory.confidence", m.confidence, Confidence::from_number)?,
-            valid_from: m.valid_from.map(Millis),
-            default_valid_from: m.default_valid_from.map(Millis),
-            valid_to: m.valid_to.map(Millis),
-            due: m.due.map(Millis),
-            statement: needed("memory.statement", m.statement)?,
-            rules_version: m.rules_version,
-            evidence: needed("memory.evidence", m.evidence)?,
-            vector: needed("memory.vector", m.vector)?,
-            similar: optional(m.similar)?,
-        })
-    }
-}
+persisted!(NewMemory as pb::NewMemory, "memory" {
+    id, label, content, kind, tags, source_prompt, metadata, confidence, valid_from, default_valid_from, valid_to, due,
+    statement, rules_version, evidence, vector, similar,
+});
 
 impl Persisted for NewEvidence {
     type Message = pb::NewEvidence;
@@ -355,57 +262,11 @@ impl Persisted for NewEvidence {
     }
 }
 
-impl Persisted for SimilarMemory {
-    type Message = pb::SimilarMemory;
+persisted!(SimilarMemory as pb::SimilarMemory, "similar" { id, text_version, reason, similarity_thousandths });
 
-    fn to_message(&self) -> pb::SimilarMemory {
-        pb::SimilarMemory {
-            id: self.id.bytes().to_vec(),
-            text_version: self.text_version,
-            reason: self.reason.number().into(),
-            similarity_thousandths: self.similarity_thousandths,
-        }
-    }
-
-    fn from_message(m: pb::SimilarMemory) -> Result<Self, Malformed> {
-        Ok(Self {
-            id: id("similar.id", &m.id, MemoryId::from_bytes)?,
-            text_version: m.text_version,
-            reason: word("similar.reason", m.reason, DedupReason::from_number)?,
-            similarity_thousandths: m.similarity_thousandths,
-        })
-    }
-}
-
-impl Persisted for NewLink {
-    type Message = pb::NewLink;
-
-    fn to_message(&self) -> pb::NewLink {
-        pb::NewLink {
-            id: self.id.bytes().to_vec(),
-            source: self.source,
-            target: self.target,
-            relationship: self.relationship.number().into(),
-            confidence: self.confidence.number().into(),
-            weight_thousandths: self.weight_thousandths,
-            reason: self.reason.clone(),
-            shared_terms: self.shared_terms.clone(),
-        }
-    }
-
-    fn from_message(m: pb::NewLink) -> Result<Self, Malformed> {
-        Ok(Self {
-            id: id("link.id", &m.id, LinkId::from_bytes)?,
-            source: m.source,
-            target: m.target,
-            relationship: word("link.relationship", m.relationship, Relationship::from_number)?,
-            confidence: word("link.confidence", m.confidence, Confidence::from_number)?,
-            weight_thousandths: m.weight_thousandths,
-            reason: m.reason,
-            shared_terms: texts("link.shared_terms", m.shared_terms)?,
-        })
-    }
-}
+persisted!(NewLink as pb::NewLink, "link" {
+    id, source, target, relationship, confidence, weight_thousandths, reason, shared_terms,
+});
 
 impl Persisted for UpdateMemory {
     type Message = pb::UpdateMemory;
@@ -452,98 +313,13 @@ impl Persisted for UpdateMemory {
     }
 }
 
-impl Persisted for StoreLink {
-    type Message = pb::StoreLink;
+persisted!(StoreLink as pb::StoreLink, "store_link" { tenant, id, source, target, relationship, weight_thousandths });
 
-    fn to_message(&self) -> pb::StoreLink {
-        pb::StoreLink {
-            tenant: self.tenant.as_str().to_owned(),
-            id: self.id.bytes().to_vec(),
-            source: self.source.bytes().to_vec(),
-            target: self.target.bytes().to_vec(),
-            relationship: self.relationship.number().into(),
-            weight_thousandths: self.weight_thousandths,
-        }
-    }
+persisted!(UpdateLink as pb::UpdateLink, "update_link" { tenant, id, expected_version, weight_thousandths });
 
-    fn from_message(m: pb::StoreLink) -> Result<Self, Malformed> {
-        Ok(Self {
-            tenant: tenant("store_link.tenant", &m.tenant)?,
-            id: id("store_link.id", &m.id, LinkId::from_bytes)?,
-            source: id("store_link.source", &m.source, MemoryId::from_bytes)?,
-            target: id("store_link.target", &m.target, MemoryId::from_bytes)?,
-            relationship: word("store_link.relationship", m.relationship, Relationship::from_number)?,
-            weight_thousandths: m.weight_thousandths,
-        })
-    }
-}
+persisted!(ResolveConflict as pb::ResolveConflict, "resolve" { tenant, link, winner, note, valid_to });
 
-impl Persisted for UpdateLink {
-    type Message = pb::UpdateLink;
-
-    fn to_message(&self) -> pb::UpdateLink {
-        pb::UpdateLink {
-            tenant: self.tenant.as_str().to_owned(),
-            id: self.id.bytes().to_vec(),
-            expected_version: self.expected_version,
-            weight_thousandths: self.weight_thousandths,
-        }
-    }
-
-    fn from_message(m: pb::UpdateLink) -> Result<Self, Malformed> {
-        Ok(Self {
-            tenant: tenant("update_link.tenant", &m.tenant)?,
-            id: id("update_link.id", &m.id, LinkId::from_bytes)?,
-            expected_version: m.expected_version,
-            weight_thousandths: m.weight_thousandths,
-        })
-    }
-}
-
-impl Persisted for ResolveConflict {
-    type Message = pb::ResolveConflict;
-
-    fn to_message(&self) -> pb::ResolveConflict {
-        pb::ResolveConflict {
-            tenant: self.tenant.as_str().to_owned(),
-            link: self.link.bytes().to_vec(),
-            winner: self.winner.map(|id| id.bytes().to_vec()),
-            note: self.note.clone(),
-            valid_to: self.valid_to.map(|at| at.0),
-        }
-    }
-
-    fn from_message(m: pb::ResolveConflict) -> Result<Self, Malformed> {
-        Ok(Self {
-            tenant: tenant("resolve.tenant", &m.tenant)?,
-            link: id("resolve.link", &m.link, LinkId::from_bytes)?,
-            winner: m
-                .winner
-                .map(|bytes| id("resolve.winner", &bytes, MemoryId::from_bytes))
-                .transpose()?,
-            note: m.note,
-            valid_to: m.valid_to.map(Millis),
-        })
-    }
-}
-
-impl Persisted for AttachVectors {
-    type Message = pb::AttachVectors;
-
-    fn to_message(&self) -> pb::AttachVectors {
-        pb::AttachVectors {
-            tenant: self.tenant.as_str().to_owned(),
-            items: to_messages(&self.items),
-        }
-    }
-
-    fn from_message(m: pb::AttachVectors) -> Result<Self, Malformed> {
-        Ok(Self {
-            tenant: tenant("attach.tenant", &m.tenant)?,
-            items: from_messages("attach.items", m.items)?,
-        })
-    }
-}
+persisted!(AttachVectors as pb::AttachVectors, "attach" { tenant, items });
 
 impl Persisted for waggle_domain::state::command::RequeueVectors {
     type Message = pb::RequeueVectors;
@@ -588,22 +364,4 @@ impl Persisted for NoteUse {
     }
 }
 
-impl Persisted for LateVector {
-    type Message = pb::LateVector;
-
-    fn to_message(&self) -> pb::LateVector {
-        pb::LateVector {
-            item: Some(self.item.to_message()),
-            text_version: self.text_version,
-            vector: self.vector.as_ref().map(Persisted::to_message),
-        }
-    }
-
-    fn from_message(m: pb::LateVector) -> Result<Self, Malformed> {
-        Ok(Self {
-            item: needed("late_vector.item", m.item)?,
-            text_version: m.text_version,
-            vector: optional(m.vector)?,
-        })
-    }
-}
+persisted!(LateVector as pb::LateVector, "late_vector" { item, text_version, vector });

@@ -2,50 +2,17 @@
 
 use waggle_domain::base::id::{Item, MemoryId, TurnId};
 use waggle_domain::base::scope::Scope;
-use waggle_domain::base::time::{Millis, Stamp};
+use waggle_domain::base::time::Stamp;
 use waggle_domain::graph::memory::{Vector, VectorDraft};
 
+use super::field::persisted;
 use super::generated as pb;
 use super::malformed::{Malformed, id, need};
 use super::message::Persisted;
 
-impl Persisted for Stamp {
-    type Message = pb::Stamp;
+persisted!(Stamp as pb::Stamp, "stamp" { wall, logical });
 
-    fn to_message(&self) -> pb::Stamp {
-        pb::Stamp {
-            wall: self.wall.0,
-            logical: self.logical,
-        }
-    }
-
-    fn from_message(m: pb::Stamp) -> Result<Self, Malformed> {
-        Ok(Self {
-            wall: Millis(m.wall),
-            logical: m.logical,
-        })
-    }
-}
-
-impl Persisted for Scope {
-    type Message = pb::Scope;
-
-    fn to_message(&self) -> pb::Scope {
-        pb::Scope {
-            project: self.project.clone(),
-            agent_id: self.agent_id.clone(),
-            session_id: self.session_id.clone(),
-        }
-    }
-
-    fn from_message(m: pb::Scope) -> Result<Self, Malformed> {
-        Ok(Self {
-            project: m.project,
-            agent_id: m.agent_id,
-            session_id: m.session_id,
-        })
-    }
-}
+persisted!(Scope as pb::Scope, "scope" { project, agent_id, session_id });
 
 impl Persisted for Item {
     type Message = pb::Item;

@@ -1,12 +1,12 @@
 //! A curator's commands.
 
-use waggle_domain::base::id::{LinkId, MemoryId, TurnId};
-use waggle_domain::base::kind::Relationship;
+use waggle_domain::base::id::{MemoryId, TurnId};
 use waggle_domain::state::curation::{Curate, CurateNotes, CuratedLink, NoteChange, UndoCuration};
 
+use super::field::persisted;
 use super::generated as pb;
 use super::generated::curate_notes::change::Kind;
-use super::malformed::{Malformed, id, ids, tenant, texts, word};
+use super::malformed::{Malformed, id, ids};
 use super::message::{Persisted, from_messages, needed, to_messages};
 
 impl Persisted for Curate {
@@ -33,69 +33,11 @@ impl Persisted for Curate {
     }
 }
 
-impl Persisted for CuratedLink {
-    type Message = pb::curate::Link;
+persisted!(CuratedLink as pb::curate::Link, "curated_link" { id, source, target, relationship });
 
-    fn to_message(&self) -> pb::curate::Link {
-        pb::curate::Link {
-            id: self.id.bytes().to_vec(),
-            source: self.source.bytes().to_vec(),
-            target: self.target.bytes().to_vec(),
-            relationship: self.relationship.number().into(),
-        }
-    }
+persisted!(UndoCuration as pb::UndoCuration, "undo_curation" { tenant, project, memories, sessions });
 
-    fn from_message(m: pb::curate::Link) -> Result<Self, Malformed> {
-        Ok(Self {
-            id: id("curated_link.id", &m.id, LinkId::from_bytes)?,
-            source: id("curated_link.source", &m.source, MemoryId::from_bytes)?,
-            target: id("curated_link.target", &m.target, MemoryId::from_bytes)?,
-            relationship: word("curated_link.relationship", m.relationship, Relationship::from_number)?,
-        })
-    }
-}
-
-impl Persisted for UndoCuration {
-    type Message = pb::UndoCuration;
-
-    fn to_message(&self) -> pb::UndoCuration {
-        pb::UndoCuration {
-            tenant: self.tenant.to_string(),
-            project: self.project.clone(),
-            memories: self.memories.iter().map(|id| id.bytes().to_vec()).collect(),
-            sessions: self.sessions.clone(),
-        }
-    }
-
-    fn from_message(m: pb::UndoCuration) -> Result<Self, Malformed> {
-        Ok(Self {
-            tenant: tenant("undo_curation.tenant", &m.tenant)?,
-            project: m.project,
-            memories: ids("undo_curation.memories", &m.memories, MemoryId::from_bytes)?,
-            sessions: texts("undo_curation.sessions", m.sessions)?,
-        })
-    }
-}
-
-impl Persisted for CurateNotes {
-    type Message = pb::CurateNotes;
-
-    fn to_message(&self) -> pb::CurateNotes {
-        pb::CurateNotes {
-            curate: Some(self.curate.to_message()),
-            reworded: self.reworded.iter().map(|id| id.bytes().to_vec()).collect(),
-            changes: to_messages(&self.changes),
-        }
-    }
-
-    fn from_message(m: pb::CurateNotes) -> Result<Self, Malformed> {
-        Ok(Self {
-            curate: needed("curate_notes.curate", m.curate)?,
-            reworded: ids("curate_notes.reworded", &m.reworded, LinkId::from_bytes)?,
-            changes: from_messages("curate_notes.changes", m.changes)?,
-        })
-    }
-}
+persisted!(CurateNotes as pb::CurateNotes, "curate_notes" { curate, reworded, changes });
 
 impl Persisted for (MemoryId, NoteChange) {
     type Message = pb::curate_notes::Change;

@@ -3,9 +3,10 @@
 use waggle_domain::base::id::{ErasedId, EvidenceId, LinkId, MemoryId, Principal, TurnId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::erasure::record::{ErasureRecord, SelectorKind};
-use waggle_domain::governance::erasure::retention::{Retention, Run, RunStatus, Spared};
+use waggle_domain::governance::erasure::retention::{Retention, Run, Spared};
 use waggle_domain::governance::erasure::{Contribution, ErasedEdits, Erasure, ProjectName, Step, Target};
 
+use super::field::persisted;
 use super::generated as pb;
 use super::malformed::{Malformed, bounded, id, ids, need, tenant, word};
 use super::message::{Persisted, from_messages, needed, to_messages};
@@ -217,96 +218,13 @@ impl Persisted for ErasureRecord {
     }
 }
 
-impl Persisted for Retention {
-    type Message = pb::Retention;
+persisted!(Retention as pb::Retention, "retention" {
+    enabled, days, interval_hours, created_at, updated_at, last_started_at, last_pruned_at, runs, erasures, erased_at,
+    scrubbed, unmarked_until,
+});
 
-    fn to_message(&self) -> pb::Retention {
-        pb::Retention {
-            enabled: self.enabled,
-            days: self.days,
-            interval_hours: self.interval_hours,
-            created_at: self.created_at.map(|at| at.0),
-            updated_at: self.updated_at.map(|at| at.0),
-            last_started_at: self.last_started_at.map(|at| at.0),
-            last_pruned_at: self.last_pruned_at.map(|at| at.0),
-            runs: to_messages(&self.runs),
-            erasures: self.erasures,
-            erased_at: self.erased_at.map(|at| at.0),
-            scrubbed: self.scrubbed,
-            unmarked_until: self.unmarked_until.map(|at| at.0),
-        }
-    }
+persisted!(Run as pb::RetentionRun, "run" {
+    id, status, cutoff, started_at, completed_at, batch_size, memories, links, turns, spared, error,
+});
 
-    fn from_message(m: pb::Retention) -> Result<Self, Malformed> {
-        Ok(Self {
-            enabled: m.enabled,
-            days: m.days,
-            interval_hours: m.interval_hours,
-            created_at: m.created_at.map(Millis),
-            updated_at: m.updated_at.map(Millis),
-            last_started_at: m.last_started_at.map(Millis),
-            last_pruned_at: m.last_pruned_at.map(Millis),
-            runs: from_messages("retention.runs", m.runs)?,
-            erasures: m.erasures,
-            erased_at: m.erased_at.map(Millis),
-            scrubbed: m.scrubbed,
-            unmarked_until: m.unmarked_until.map(Millis),
-        })
-    }
-}
-
-impl Persisted for Run {
-    type Message = pb::RetentionRun;
-
-    fn to_message(&self) -> pb::RetentionRun {
-        pb::RetentionRun {
-            id: self.id,
-            status: self.status.number().into(),
-            cutoff: self.cutoff.0,
-            started_at: self.started_at.0,
-            completed_at: self.completed_at.map(|at| at.0),
-            batch_size: self.batch_size,
-            memories: self.memories,
-            links: self.links,
-            turns: self.turns,
-            spared: Some(self.spared.to_message()),
-            error: self.error.clone(),
-        }
-    }
-
-    fn from_message(m: pb::RetentionRun) -> Result<Self, Malformed> {
-        Ok(Self {
-            id: m.id,
-            status: word("run.status", m.status, RunStatus::from_number)?,
-            cutoff: Millis(m.cutoff),
-            started_at: Millis(m.started_at),
-            completed_at: m.completed_at.map(Millis),
-            batch_size: m.batch_size,
-            memories: m.memories,
-            links: m.links,
-            turns: m.turns,
-            spared: needed("run.spared", m.spared)?,
-            error: m.error,
-        })
-    }
-}
-
-impl Persisted for Spared {
-    type Message = pb::RetentionSpared;
-
-    fn to_message(&self) -> pb::RetentionSpared {
-        pb::RetentionSpared {
-            open_conflict: self.open_conflict,
-            dependency: self.dependency,
-            evidence: self.evidence,
-        }
-    }
-
-    fn from_message(m: pb::RetentionSpared) -> Result<Self, Malformed> {
-        Ok(Self {
-            open_conflict: m.open_conflict,
-            dependency: m.dependency,
-            evidence: m.evidence,
-        })
-    }
-}
+persisted!(Spared as pb::RetentionSpared, "spared" { open_conflict, dependency, evidence });

@@ -10,6 +10,7 @@ use waggle_domain::federation::{
 use waggle_domain::governance::policy::Pattern;
 use waggle_domain::state::federation_rows::{FederationRow, FeedState};
 
+use super::field::persisted;
 use super::generated as pb;
 use super::generated::{federate, federation_row as row, revision};
 use super::malformed::{Malformed, id, ids, need, tenant, texts, word};
@@ -27,23 +28,7 @@ impl Persisted for RecordKey {
     }
 }
 
-impl Persisted for RevisionId {
-    type Message = pb::RevisionId;
-
-    fn to_message(&self) -> Self::Message {
-        pb::RevisionId {
-            stamp: Some(self.stamp.to_message()),
-            site: self.site.clone(),
-        }
-    }
-
-    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
-        Ok(Self {
-            stamp: needed("revision.stamp", m.stamp)?,
-            site: m.site,
-        })
-    }
-}
+persisted!(RevisionId as pb::RevisionId, "revision" { stamp, site });
 
 impl Persisted for Value {
     type Message = revision::Value;
@@ -165,45 +150,9 @@ impl Persisted for Record {
     }
 }
 
-impl Persisted for Shipped {
-    type Message = pb::Shipped;
+persisted!(Shipped as pb::Shipped, "shipped" { record, vector, erased });
 
-    fn to_message(&self) -> Self::Message {
-        pb::Shipped {
-            record: Some(self.record.to_message()),
-            vector: Some(self.vector.to_message()),
-            erased: self.erased,
-        }
-    }
-
-    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
-        Ok(Self {
-            record: needed("shipped.record", m.record)?,
-            vector: needed("shipped.vector", m.vector)?,
-            erased: m.erased,
-        })
-    }
-}
-
-impl Persisted for Checkpoint {
-    type Message = pb::Checkpoint;
-
-    fn to_message(&self) -> Self::Message {
-        pb::Checkpoint {
-            sequence: self.sequence,
-            stamp: Some(self.stamp.to_message()),
-            rules: self.rules,
-        }
-    }
-
-    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
-        Ok(Self {
-            sequence: m.sequence,
-            stamp: needed("checkpoint.stamp", m.stamp)?,
-            rules: m.rules,
-        })
-    }
-}
+persisted!(Checkpoint as pb::Checkpoint, "checkpoint" { sequence, stamp, rules });
 
 impl Persisted for FederationRow {
     type Message = pb::FederationRow;

@@ -9,8 +9,9 @@ use waggle_domain::state::clear::{Clear, ClearPhase, ClearPoint, ClearTarget, Cl
 use waggle_domain::state::command::{Canonicalize, SplitAlias};
 use waggle_domain::state::outcome::Canonicalized;
 
+use super::field::persisted;
 use super::generated as pb;
-use super::malformed::{Malformed, id, ids, need, tenant, word};
+use super::malformed::{Malformed, id, need, word};
 use super::message::{Persisted, needed, optional};
 
 impl Persisted for Change {
@@ -54,101 +55,17 @@ impl Persisted for Change {
     }
 }
 
-impl Persisted for Canonicalize {
-    type Message = pb::Canonicalize;
+persisted!(Canonicalize as pb::Canonicalize, "canonicalize" { tenant, memories, canonical });
 
-    fn to_message(&self) -> pb::Canonicalize {
-        pb::Canonicalize {
-            tenant: self.tenant.as_str().to_owned(),
-            memories: self.memories.iter().map(|id| id.bytes().to_vec()).collect(),
-            canonical: self.canonical.bytes().to_vec(),
-        }
-    }
+persisted!(SplitAlias as pb::SplitAlias, "split_alias" {
+    tenant, id, alias, new_id, label, statement, rules_version, evidence,
+});
 
-    fn from_message(m: pb::Canonicalize) -> Result<Self, Malformed> {
-        Ok(Self {
-            tenant: tenant("canonicalize.tenant", &m.tenant)?,
-            memories: ids("canonicalize.memories", &m.memories, MemoryId::from_bytes)?,
-            canonical: id("canonicalize.canonical", &m.canonical, MemoryId::from_bytes)?,
-        })
-    }
-}
+persisted!(Canonicalized as pb::Canonicalized, "canonicalized" {
+    id, merged, links_moved, links_dropped, aliases_added,
+});
 
-impl Persisted for SplitAlias {
-    type Message = pb::SplitAlias;
-
-    fn to_message(&self) -> pb::SplitAlias {
-        pb::SplitAlias {
-            tenant: self.tenant.as_str().to_owned(),
-            id: self.id.bytes().to_vec(),
-            alias: self.alias.clone(),
-            new_id: self.new_id.bytes().to_vec(),
-            label: self.label.clone(),
-            statement: Some(self.statement.to_message()),
-            rules_version: self.rules_version,
-            evidence: self.evidence.clone(),
-        }
-    }
-
-    fn from_message(m: pb::SplitAlias) -> Result<Self, Malformed> {
-        Ok(Self {
-            tenant: tenant("split_alias.tenant", &m.tenant)?,
-            id: id("split_alias.id", &m.id, MemoryId::from_bytes)?,
-            alias: m.alias,
-            new_id: id("split_alias.new_id", &m.new_id, MemoryId::from_bytes)?,
-            label: m.label,
-            statement: needed("split_alias.statement", m.statement)?,
-            rules_version: m.rules_version,
-            evidence: m.evidence,
-        })
-    }
-}
-
-impl Persisted for Canonicalized {
-    type Message = pb::Canonicalized;
-
-    fn to_message(&self) -> pb::Canonicalized {
-        pb::Canonicalized {
-            id: self.id.bytes().to_vec(),
-            merged: self.merged.iter().map(|id| id.bytes().to_vec()).collect(),
-            links_moved: self.links_moved,
-            links_dropped: self.links_dropped,
-            aliases_added: self.aliases_added,
-        }
-    }
-
-    fn from_message(m: pb::Canonicalized) -> Result<Self, Malformed> {
-        Ok(Self {
-            id: id("canonicalized.id", &m.id, MemoryId::from_bytes)?,
-            merged: ids("canonicalized.merged", &m.merged, MemoryId::from_bytes)?,
-            links_moved: m.links_moved,
-            links_dropped: m.links_dropped,
-            aliases_added: m.aliases_added,
-        })
-    }
-}
-
-impl Persisted for Clear {
-    type Message = pb::Clear;
-
-    fn to_message(&self) -> pb::Clear {
-        pb::Clear {
-            tenant: self.tenant.as_str().to_owned(),
-            target: Some(self.target.to_message()),
-            from: self.from.as_ref().map(Persisted::to_message),
-            rows_max: self.rows_max,
-        }
-    }
-
-    fn from_message(m: pb::Clear) -> Result<Self, Malformed> {
-        Ok(Self {
-            tenant: tenant("clear.tenant", &m.tenant)?,
-            target: needed("clear.target", m.target)?,
-            from: optional(m.from)?,
-            rows_max: m.rows_max,
-        })
-    }
-}
+persisted!(Clear as pb::Clear, "clear" { tenant, target, from, rows_max });
 
 impl Persisted for ClearTarget {
     type Message = pb::ClearTarget;

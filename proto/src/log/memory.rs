@@ -1,8 +1,7 @@
 //! Memories, their versions, aliases, evidence and tombstones.
 
-use waggle_domain::base::id::{EvidenceId, MemoryId, Principal, TurnId};
-use waggle_domain::base::kind::{Confidence, Kind, Role};
-use waggle_domain::base::statement::Fingerprint;
+use waggle_domain::base::id::{MemoryId, Principal};
+use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::extension;
 use waggle_domain::graph::memory::{
@@ -10,9 +9,10 @@ use waggle_domain::graph::memory::{
 };
 use waggle_domain::state::import::check::TAGS_MAX;
 
+use super::field::persisted;
 use super::generated as pb;
 use super::malformed::{Malformed, id, texts, word};
-use super::message::{Persisted, from_messages, needed, optional, to_messages};
+use super::message::{Persisted, from_messages, needed, to_messages};
 
 /// A memory's tags as every release reads them, and the extension beside them.
 pub(super) fn split_tags(stored: &[String]) -> (Vec<String>, Vec<pb::Attribute>) {
@@ -106,27 +106,7 @@ impl Persisted for Memory {
     }
 }
 
-impl Persisted for Alias {
-    type Message = pb::Alias;
-
-    fn to_message(&self) -> pb::Alias {
-        pb::Alias {
-            text: self.text.clone(),
-            author: self.author.0.clone(),
-            added_at: self.added_at.0,
-            exact: self.exact.map(|f| f.0),
-        }
-    }
-
-    fn from_message(m: pb::Alias) -> Result<Self, Malformed> {
-        Ok(Self {
-            text: m.text,
-            author: Principal(m.author),
-            added_at: Millis(m.added_at),
-            exact: m.exact.map(Fingerprint),
-        })
-    }
-}
+persisted!(Alias as pb::Alias, "alias" { text, author, added_at, exact });
 
 impl Persisted for Version {
     type Message = pb::Version;
@@ -176,99 +156,13 @@ fn superseded_by(bytes: Option<Vec<u8>>) -> Result<Option<MemoryId>, Malformed> 
         .transpose()
 }
 
-impl Persisted for Evidence {
-    type Message = pb::Evidence;
+persisted!(Evidence as pb::Evidence, "evidence" { id, turn, scope, text, observed_at, author });
 
-    fn to_message(&self) -> pb::Evidence {
-        pb::Evidence {
-            id: self.id.bytes().to_vec(),
-            turn: self.turn.as_ref().map(Persisted::to_message),
-            scope: Some(self.scope.to_message()),
-            text: self.text.clone(),
-            observed_at: self.observed_at.0,
-            author: self.author.0.clone(),
-        }
-    }
+persisted!(TurnSpan as pb::TurnSpan, "span" { turn, turn_index, role, start, end });
 
-    fn from_message(m: pb::Evidence) -> Result<Self, Malformed> {
-        Ok(Self {
-            id: id("evidence.id", &m.id, EvidenceId::from_bytes)?,
-            turn: optional(m.turn)?,
-            scope: needed("evidence.scope", m.scope)?,
-            text: m.text,
-            observed_at: Millis(m.observed_at),
-            author: Principal(m.author),
-        })
-    }
-}
+persisted!(Tombstone as pb::Tombstone, "tombstone" { deleted_at, author, receipt, deleted_links, turns_kept, of });
 
-impl Persisted for TurnSpan {
-    type Message = pb::TurnSpan;
-
-    fn to_message(&self) -> pb::TurnSpan {
-        pb::TurnSpan {
-            turn: self.turn.bytes().to_vec(),
-            turn_index: self.turn_index,
-            role: self.role.number().into(),
-            start: self.start,
-            end: self.end,
-        }
-    }
-
-    fn from_message(m: pb::TurnSpan) -> Result<Self, Malformed> {
-        Ok(Self {
-            turn: id("span.turn", &m.turn, TurnId::from_bytes)?,
-            turn_index: m.turn_index,
-            role: word("span.role", m.role, Role::from_number)?,
-            start: m.start,
-            end: m.end,
-        })
-    }
-}
-
-impl Persisted for Tombstone {
-    type Message = pb::Tombstone;
-
-    fn to_message(&self) -> pb::Tombstone {
-        pb::Tombstone {
-            deleted_at: self.deleted_at.0,
-            author: self.author.0.clone(),
-            receipt: self.receipt.clone(),
-            deleted_links: self.deleted_links,
-            turns_kept: self.turns_kept,
-            of: self.of.as_ref().map(Persisted::to_message),
-        }
-    }
-
-    fn from_message(m: pb::Tombstone) -> Result<Self, Malformed> {
-        Ok(Self {
-            deleted_at: Millis(m.deleted_at),
-            author: Principal(m.author),
-            receipt: m.receipt,
-            deleted_links: m.deleted_links,
-            turns_kept: m.turns_kept,
-            of: optional(m.of)?,
-        })
-    }
-}
-
-impl Persisted for Usage {
-    type Message = pb::Usage;
-
-    fn to_message(&self) -> pb::Usage {
-        pb::Usage {
-            days: self.days,
-            last_day: self.last_day.0,
-        }
-    }
-
-    fn from_message(m: pb::Usage) -> Result<Self, Malformed> {
-        Ok(Self {
-            days: m.days,
-            last_day: Millis(m.last_day),
-        })
-    }
-}
+persisted!(Usage as pb::Usage, "usage" { days, last_day });
 
 impl Persisted for Erased {
     type Message = pb::Erased;

@@ -9,9 +9,10 @@ use waggle_domain::cluster::meta::{
 use waggle_domain::governance::permissions::Permissions;
 use waggle_domain::state::command::JoinNode;
 
+use super::field::persisted;
 use super::generated as pb;
 use super::malformed::{Malformed, bounded, id, tenant, word};
-use super::message::{Persisted, from_messages, needed, to_messages};
+use super::message::{Persisted, from_messages, to_messages};
 use super::moving::{pin_from_message, pin_to_message};
 
 impl Persisted for Placement {
@@ -182,45 +183,9 @@ impl Persisted for JoinToken {
     }
 }
 
-impl Persisted for JoinNode {
-    type Message = pb::JoinNode;
+persisted!(JoinNode as pb::JoinNode, "join" { node, token, secret_hash });
 
-    fn to_message(&self) -> pb::JoinNode {
-        pb::JoinNode {
-            node: Some(self.node.to_message()),
-            token: self.token.0.clone(),
-            secret_hash: self.secret_hash.clone(),
-        }
-    }
-
-    fn from_message(m: pb::JoinNode) -> Result<Self, Malformed> {
-        Ok(Self {
-            node: needed("join.node", m.node)?,
-            token: KeyId(m.token),
-            secret_hash: m.secret_hash,
-        })
-    }
-}
-
-impl Persisted for Tenant {
-    type Message = pb::Tenant;
-
-    fn to_message(&self) -> pb::Tenant {
-        pb::Tenant {
-            id: self.id.as_str().to_owned(),
-            name: self.name.clone(),
-            created_at: self.created_at.0,
-        }
-    }
-
-    fn from_message(m: pb::Tenant) -> Result<Self, Malformed> {
-        Ok(Self {
-            id: tenant("tenant.id", &m.id)?,
-            name: m.name,
-            created_at: Millis(m.created_at),
-        })
-    }
-}
+persisted!(Tenant as pb::Tenant, "tenant" { id, name, created_at });
 
 impl Persisted for ApiKey {
     type Message = pb::ApiKey;

@@ -14,9 +14,10 @@ use waggle_domain::graph::transcript::storage::TranscriptKey;
 use waggle_domain::state::moving::{Chunk, Gate, MoveStep, MovedRow, Moving, Phase, Progress, Step};
 use waggle_domain::state::tables::{Form, TenantKey};
 
+use super::field::persisted;
 use super::generated as pb;
 use super::malformed::{Malformed, bounded, id, need, tenant, word};
-use super::message::{Persisted, from_messages, needed, optional, to_messages};
+use super::message::{Persisted, needed, optional};
 
 impl Persisted for Unit {
     type Message = pb::MoveUnit;
@@ -168,29 +169,7 @@ impl Persisted for Moving {
     }
 }
 
-impl Persisted for Progress {
-    type Message = pb::MoveProgress;
-
-    fn to_message(&self) -> pb::MoveProgress {
-        pb::MoveProgress {
-            chunks: self.chunks,
-            rows: self.rows,
-            cursor: self.cursor.clone(),
-            copied: self.copied,
-            noted: self.noted,
-        }
-    }
-
-    fn from_message(m: pb::MoveProgress) -> Result<Self, Malformed> {
-        Ok(Self {
-            chunks: m.chunks,
-            rows: m.rows,
-            cursor: m.cursor,
-            copied: m.copied,
-            noted: m.noted,
-        })
-    }
-}
+persisted!(Progress as pb::MoveProgress, "progress" { chunks, rows, cursor, copied, noted });
 
 impl Persisted for MoveStep {
     type Message = pb::MoveStep;
@@ -259,49 +238,9 @@ impl Persisted for MoveStep {
     }
 }
 
-impl Persisted for Chunk {
-    type Message = pb::MoveChunk;
+persisted!(Chunk as pb::MoveChunk, "chunk" { number, rows, cursor, copied, noted });
 
-    fn to_message(&self) -> pb::MoveChunk {
-        pb::MoveChunk {
-            number: self.number,
-            rows: to_messages(&self.rows),
-            cursor: self.cursor.clone(),
-            copied: self.copied,
-            noted: self.noted,
-        }
-    }
-
-    fn from_message(m: pb::MoveChunk) -> Result<Self, Malformed> {
-        Ok(Self {
-            number: m.number,
-            rows: from_messages("chunk.rows", m.rows)?,
-            cursor: m.cursor,
-            copied: m.copied,
-            noted: m.noted,
-        })
-    }
-}
-
-impl Persisted for MovedRow {
-    type Message = pb::MovedRow;
-
-    fn to_message(&self) -> pb::MovedRow {
-        pb::MovedRow {
-            tenant: self.tenant.as_str().to_owned(),
-            key: Some(self.key.to_message()),
-            row: self.row.as_ref().map(Persisted::to_message),
-        }
-    }
-
-    fn from_message(m: pb::MovedRow) -> Result<Self, Malformed> {
-        Ok(Self {
-            tenant: tenant("row.tenant", &m.tenant)?,
-            key: needed("row.key", m.key)?,
-            row: optional(m.row)?,
-        })
-    }
-}
+persisted!(MovedRow as pb::MovedRow, "row" { tenant, key, row });
 
 /// Kinds by number. The store's keys have the same numbers (`key_kind.rs`), and a test there compares them.
 mod kind {

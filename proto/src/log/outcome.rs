@@ -7,9 +7,10 @@ use waggle_domain::state::command::DedupReason;
 use waggle_domain::state::import::Imported;
 use waggle_domain::state::outcome::{Canonicalized, Outcome, Rejection, Remembered, StoredMemory};
 
+use super::field::persisted;
 use super::generated as pb;
 use super::malformed::{Malformed, id, ids, need, word};
-use super::message::{Persisted, from_messages, to_messages};
+use super::message::Persisted;
 
 /// Words that rejections carry as `'static` text. A word that is not here is read as [`OTHER_WORD`], which is less
 /// clear to the caller and harmless otherwise; a test looks for words that apply uses and this list lacks.
@@ -184,29 +185,7 @@ fn link_ids(all: &[LinkId]) -> Vec<Vec<u8>> {
     all.iter().map(|id| id.bytes().to_vec()).collect()
 }
 
-impl Persisted for Remembered {
-    type Message = pb::Remembered;
-
-    fn to_message(&self) -> pb::Remembered {
-        pb::Remembered {
-            turns: self.turns.iter().map(|id| id.bytes().to_vec()).collect(),
-            memories: to_messages(&self.memories),
-            links: link_ids(&self.links),
-            conflicts: link_ids(&self.conflicts),
-            first_use_of_project: self.first_use_of_project,
-        }
-    }
-
-    fn from_message(m: pb::Remembered) -> Result<Self, Malformed> {
-        Ok(Self {
-            turns: ids("remembered.turns", &m.turns, TurnId::from_bytes)?,
-            memories: from_messages("remembered.memories", m.memories)?,
-            links: ids("remembered.links", &m.links, LinkId::from_bytes)?,
-            conflicts: ids("remembered.conflicts", &m.conflicts, LinkId::from_bytes)?,
-            first_use_of_project: m.first_use_of_project,
-        })
-    }
-}
+persisted!(Remembered as pb::Remembered, "remembered" { turns, memories, links, conflicts, first_use_of_project });
 
 impl Persisted for StoredMemory {
     type Message = pb::StoredMemory;

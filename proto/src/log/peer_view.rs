@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use waggle_domain::federation::{Coverage, PeerView, Pulled, Reach, RecordKey, Rules, Share, Terms};
 use waggle_domain::governance::policy::Pattern;
 
+use super::field::persisted;
 use super::generated as pb;
 use super::generated::{federate, federation_row as row, share_rules};
 use super::malformed::{Malformed, texts};
-use super::message::{Persisted, from_messages, needed, optional, to_messages};
+use super::message::{Persisted, from_messages, optional, to_messages};
 
 impl Persisted for Rules {
     type Message = pb::ShareRules;
@@ -41,45 +42,9 @@ impl Persisted for BTreeSet<String> {
     }
 }
 
-impl Persisted for Terms {
-    type Message = pb::FeedTerms;
+persisted!(Terms as pb::FeedTerms, "terms" { ours, theirs, sources });
 
-    fn to_message(&self) -> Self::Message {
-        pb::FeedTerms {
-            ours: Some(self.ours.to_message()),
-            theirs: Some(self.theirs.to_message()),
-            sources: self.sources.as_ref().map(Persisted::to_message),
-        }
-    }
-
-    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
-        Ok(Self {
-            ours: needed("terms.ours", m.ours)?,
-            theirs: needed("terms.theirs", m.theirs)?,
-            sources: optional(m.sources)?,
-        })
-    }
-}
-
-impl Persisted for Coverage {
-    type Message = row::Coverage;
-
-    fn to_message(&self) -> Self::Message {
-        row::Coverage {
-            terms: Some(self.terms.to_message()),
-            until: self.until,
-            restarted_at: Some(self.restarted_at.to_message()),
-        }
-    }
-
-    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
-        Ok(Self {
-            terms: needed("coverage.terms", m.terms)?,
-            until: m.until,
-            restarted_at: needed("coverage.restarted_at", m.restarted_at)?,
-        })
-    }
-}
+persisted!(Coverage as row::Coverage, "coverage" { terms, until, restarted_at });
 
 impl Persisted for PeerView {
     type Message = row::View;
@@ -106,42 +71,6 @@ impl Persisted for PeerView {
     }
 }
 
-impl Persisted for Reach {
-    type Message = row::Reach;
+persisted!(Reach as row::Reach, "reach" { peers, is_owed });
 
-    fn to_message(&self) -> Self::Message {
-        row::Reach {
-            peers: self.peers.as_ref().map(Persisted::to_message),
-            is_owed: self.is_owed,
-        }
-    }
-
-    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
-        Ok(Self {
-            peers: optional(m.peers)?,
-            is_owed: m.is_owed,
-        })
-    }
-}
-
-impl Persisted for Pulled {
-    type Message = federate::NotePull;
-
-    fn to_message(&self) -> Self::Message {
-        federate::NotePull {
-            rules: Some(self.rules.to_message()),
-            sources: self.sources.as_ref().map(Persisted::to_message),
-            from: Some(self.from.to_message()),
-            refused: self.refused,
-        }
-    }
-
-    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
-        Ok(Self {
-            rules: needed("pull.rules", m.rules)?,
-            sources: optional(m.sources)?,
-            from: needed("pull.from", m.from)?,
-            refused: m.refused,
-        })
-    }
-}
+persisted!(Pulled as federate::NotePull, "pull" { rules, sources, from, refused });

@@ -1,13 +1,13 @@
 //! Policies and the site registry.
 
 use waggle_domain::base::id::TenantId;
-use waggle_domain::base::time::Millis;
 use waggle_domain::federation::{Peer, Sites};
 use waggle_domain::governance::policy::{Pattern, Policy};
 
+use super::field::persisted;
 use super::generated as pb;
 use super::malformed::{Malformed, bounded, texts};
-use super::message::{Persisted, from_messages, to_messages};
+use super::message::Persisted;
 
 pub(super) fn of_tenant(tenant: &TenantId, policy: &Policy) -> pb::TenantPolicy {
     pb::TenantPolicy {
@@ -63,54 +63,6 @@ impl Persisted for Policy {
     }
 }
 
-impl Persisted for Sites {
-    type Message = pb::Sites;
+persisted!(Sites as pb::Sites, "sites" { version, name, private_key, first_key, peers, removed });
 
-    fn to_message(&self) -> Self::Message {
-        pb::Sites {
-            version: self.version,
-            name: self.name.clone(),
-            private_key: self.private_key.clone(),
-            first_key: self.first_key.clone(),
-            peers: to_messages(&self.peers),
-            removed: to_messages(&self.removed),
-        }
-    }
-
-    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
-        Ok(Self {
-            version: m.version,
-            name: m.name,
-            private_key: m.private_key,
-            first_key: m.first_key,
-            peers: from_messages("sites.peers", m.peers)?,
-            removed: from_messages("sites.removed", m.removed)?,
-        })
-    }
-}
-
-impl Persisted for Peer {
-    type Message = pb::sites::Peer;
-
-    fn to_message(&self) -> Self::Message {
-        pb::sites::Peer {
-            name: self.name.clone(),
-            fingerprint: self.fingerprint.clone(),
-            addresses: self.addresses.clone(),
-            paused: self.paused,
-            invitation: self.invitation.clone(),
-            invitation_expires: self.invitation_expires.0,
-        }
-    }
-
-    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
-        Ok(Self {
-            name: m.name,
-            fingerprint: m.fingerprint,
-            addresses: texts("peer.addresses", m.addresses)?,
-            paused: m.paused,
-            invitation: m.invitation,
-            invitation_expires: Millis(m.invitation_expires),
-        })
-    }
-}
+persisted!(Peer as pb::sites::Peer, "peer" { name, fingerprint, addresses, paused, invitation, invitation_expires });

@@ -5,12 +5,11 @@ use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::Evidence;
 use waggle_domain::graph::record::{MemoryRecord, Record, Redirect};
 use waggle_domain::graph::transcript::{Message, Session, Turn};
-use waggle_domain::state::import::{
-    ConflictReason, Counted, ImportConflict, ImportRecords, ImportStrategy, Imported, RecordKind,
-};
+use waggle_domain::state::import::{ConflictReason, Counted, ImportConflict, ImportRecords, Imported, RecordKind};
 
+use super::field::persisted;
 use super::generated as pb;
-use super::malformed::{Malformed, bounded, id, need, tenant, word};
+use super::malformed::{Malformed, bounded, id, need, word};
 use super::message::{Persisted, from_messages, needed, optional, to_messages};
 
 impl Persisted for Record {
@@ -95,77 +94,13 @@ impl Persisted for MemoryRecord {
     }
 }
 
-impl Persisted for ImportRecords {
-    type Message = pb::ImportRecords;
+persisted!(ImportRecords as pb::ImportRecords, "import" { tenant, strategy, await_vectors, records });
 
-    fn to_message(&self) -> pb::ImportRecords {
-        pb::ImportRecords {
-            tenant: self.tenant.as_str().to_owned(),
-            strategy: self.strategy.number().into(),
-            await_vectors: self.await_vectors,
-            records: to_messages(&self.records),
-        }
-    }
+persisted!(Imported as pb::Imported, "imported" {
+    memories, links, turns, sessions, tombstones, dangling, conflicts, conflict_count,
+});
 
-    fn from_message(m: pb::ImportRecords) -> Result<Self, Malformed> {
-        Ok(Self {
-            tenant: tenant("import.tenant", &m.tenant)?,
-            strategy: word("import.strategy", m.strategy, ImportStrategy::from_number)?,
-            await_vectors: m.await_vectors,
-            records: from_messages("import.records", m.records)?,
-        })
-    }
-}
-
-impl Persisted for Imported {
-    type Message = pb::Imported;
-
-    fn to_message(&self) -> pb::Imported {
-        pb::Imported {
-            memories: Some(self.memories.to_message()),
-            links: Some(self.links.to_message()),
-            turns: Some(self.turns.to_message()),
-            sessions: Some(self.sessions.to_message()),
-            tombstones: Some(self.tombstones.to_message()),
-            dangling: self.dangling,
-            conflicts: to_messages(&self.conflicts),
-            conflict_count: self.conflict_count,
-        }
-    }
-
-    fn from_message(m: pb::Imported) -> Result<Self, Malformed> {
-        Ok(Self {
-            memories: needed("imported.memories", m.memories)?,
-            links: needed("imported.links", m.links)?,
-            turns: needed("imported.turns", m.turns)?,
-            sessions: needed("imported.sessions", m.sessions)?,
-            tombstones: needed("imported.tombstones", m.tombstones)?,
-            dangling: m.dangling,
-            conflicts: from_messages("imported.conflicts", m.conflicts)?,
-            conflict_count: m.conflict_count,
-        })
-    }
-}
-
-impl Persisted for Counted {
-    type Message = pb::imported::Counted;
-
-    fn to_message(&self) -> pb::imported::Counted {
-        pb::imported::Counted {
-            created: self.created,
-            updated: self.updated,
-            unchanged: self.unchanged,
-        }
-    }
-
-    fn from_message(m: pb::imported::Counted) -> Result<Self, Malformed> {
-        Ok(Self {
-            created: m.created,
-            updated: m.updated,
-            unchanged: m.unchanged,
-        })
-    }
-}
+persisted!(Counted as pb::imported::Counted, "counted" { created, updated, unchanged });
 
 impl Persisted for ImportConflict {
     type Message = pb::imported::Conflict;

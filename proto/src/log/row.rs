@@ -2,7 +2,7 @@
 
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{LinkId, MemoryId, TurnId};
-use waggle_domain::base::time::{Millis, Stamp};
+use waggle_domain::base::time::Stamp;
 use waggle_domain::cluster::meta::{ApiKey, JoinToken, Placement, Tenant};
 use waggle_domain::governance::audit::AuditRow;
 use waggle_domain::graph::change::Change;
@@ -11,6 +11,7 @@ use waggle_domain::graph::transcript::{Agent, Message, Project, Session, TenantS
 use waggle_domain::state::moving::Gate;
 use waggle_domain::state::tables::{RequestRow, Row};
 
+use super::field::persisted;
 use super::generated as pb;
 use super::malformed::{Malformed, id, need, tenant};
 use super::message::{Persisted, needed};
@@ -128,22 +129,4 @@ impl Persisted for Row {
     }
 }
 
-impl Persisted for RequestRow {
-    type Message = pb::RequestRow;
-
-    fn to_message(&self) -> pb::RequestRow {
-        pb::RequestRow {
-            arguments: self.arguments,
-            at: self.at.0,
-            outcome: Some(self.outcome.to_message()),
-        }
-    }
-
-    fn from_message(m: pb::RequestRow) -> Result<Self, Malformed> {
-        Ok(Self {
-            arguments: m.arguments,
-            at: Millis(m.at),
-            outcome: needed("request.outcome", m.outcome)?,
-        })
-    }
-}
+persisted!(RequestRow as pb::RequestRow, "request" { arguments, at, outcome });

@@ -1,12 +1,13 @@
 //! The sections of documents.
 
-use waggle_domain::base::id::{LinkId, MemoryId};
+use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::section::{
     ErasedParts, FolderImport, Presence, SectionKey, SectionLocation, SectionRecord, SectionRow,
 };
 use waggle_domain::state::sections::{ChangeSections, Ending, Revision};
 
+use super::field::persisted;
 use super::generated as pb;
 use super::malformed::{Malformed, bounded, id, ids, word};
 use super::message::{Persisted, from_messages, needed, to_messages};
@@ -63,25 +64,7 @@ impl Persisted for SectionRow {
     }
 }
 
-impl Persisted for FolderImport {
-    type Message = pb::FolderImport;
-
-    fn to_message(&self) -> Self::Message {
-        pb::FolderImport {
-            project: self.project,
-            source: self.source,
-            at: self.at.0,
-        }
-    }
-
-    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
-        Ok(Self {
-            project: m.project,
-            source: m.source,
-            at: Millis(m.at),
-        })
-    }
-}
+persisted!(FolderImport as pb::FolderImport, "folder_import" { project, source, at });
 
 impl Persisted for ErasedParts {
     type Message = pb::ErasedParts;
@@ -136,43 +119,9 @@ impl Persisted for SectionRecord {
     }
 }
 
-impl Persisted for Revision {
-    type Message = pb::change_sections::Revision;
+persisted!(Revision as pb::change_sections::Revision, "revision" { update, evidence });
 
-    fn to_message(&self) -> Self::Message {
-        Self::Message {
-            update: Some(self.update.to_message()),
-            evidence: self.evidence.clone(),
-        }
-    }
-
-    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
-        Ok(Self {
-            update: needed("revision.update", m.update)?,
-            evidence: m.evidence,
-        })
-    }
-}
-
-impl Persisted for Ending {
-    type Message = pb::change_sections::Ending;
-
-    fn to_message(&self) -> Self::Message {
-        Self::Message {
-            correction: self.correction.bytes().to_vec(),
-            section: self.section.bytes().to_vec(),
-            link: self.link.bytes().to_vec(),
-        }
-    }
-
-    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
-        Ok(Self {
-            correction: id("ending.correction", &m.correction, MemoryId::from_bytes)?,
-            section: id("ending.section", &m.section, MemoryId::from_bytes)?,
-            link: id("ending.link", &m.link, LinkId::from_bytes)?,
-        })
-    }
-}
+persisted!(Ending as pb::change_sections::Ending, "ending" { correction, section, link });
 
 impl Persisted for ChangeSections {
     type Message = pb::ChangeSections;

@@ -1,31 +1,13 @@
 //! Records of the authorisation server.
 
-use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::sign_in::{ChangeSignIn, SignInRecord};
 
+use super::field::persisted;
 use super::generated as pb;
 use super::malformed::{Malformed, tenant};
 use super::message::{Persisted, optional};
 
-impl Persisted for SignInRecord {
-    type Message = pb::SignInRecord;
-
-    fn to_message(&self) -> Self::Message {
-        pb::SignInRecord {
-            version: self.version,
-            expires_at: self.expires_at.0,
-            value: self.value.clone(),
-        }
-    }
-
-    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
-        Ok(Self {
-            version: m.version,
-            expires_at: Millis(m.expires_at),
-            value: m.value,
-        })
-    }
-}
+persisted!(SignInRecord as pb::SignInRecord, "sign_in_record" { version, expires_at, value });
 
 impl Persisted for ChangeSignIn {
     type Message = pb::ChangeSignIn;

@@ -2,8 +2,8 @@
 
 use waggle_domain::base::kind::Modality;
 use waggle_domain::base::statement::{Claim, Fingerprint, StatedEnd, Statement};
-use waggle_domain::base::time::Millis;
 
+use super::field::persisted;
 use super::generated as pb;
 use super::malformed::{Malformed, bounded, word};
 use super::message::{Persisted, from_messages, to_messages};
@@ -39,50 +39,6 @@ impl Persisted for Statement {
     }
 }
 
-impl Persisted for Claim {
-    type Message = pb::Claim;
+persisted!(Claim as pb::Claim, "claim" { slot, value, negated, change, slot_text, value_text });
 
-    fn to_message(&self) -> pb::Claim {
-        pb::Claim {
-            slot: self.slot.0,
-            value: self.value.0,
-            negated: self.negated,
-            change: self.change,
-            slot_text: self.slot_text.clone(),
-            value_text: self.value_text.clone(),
-        }
-    }
-
-    fn from_message(m: pb::Claim) -> Result<Self, Malformed> {
-        Ok(Self {
-            slot: Fingerprint(m.slot),
-            value: Fingerprint(m.value),
-            negated: m.negated,
-            change: m.change,
-            slot_text: m.slot_text,
-            value_text: m.value_text,
-        })
-    }
-}
-
-impl Persisted for StatedEnd {
-    type Message = pb::StatedEnd;
-
-    fn to_message(&self) -> pb::StatedEnd {
-        pb::StatedEnd {
-            slot: self.slot.0,
-            value: self.value.0,
-            at: self.at.map(|at| at.0),
-            value_text: self.value_text.clone(),
-        }
-    }
-
-    fn from_message(m: pb::StatedEnd) -> Result<Self, Malformed> {
-        Ok(Self {
-            slot: Fingerprint(m.slot),
-            value: Fingerprint(m.value),
-            at: m.at.map(Millis),
-            value_text: m.value_text,
-        })
-    }
-}
+persisted!(StatedEnd as pb::StatedEnd, "stated_end" { slot, value, at, value_text });

@@ -1,125 +1,24 @@
 //! Turns, sessions, projects, agents and counters.
 
-use waggle_domain::base::id::{MemoryId, PairId, Principal, TurnId};
-use waggle_domain::base::kind::Role;
-use waggle_domain::base::time::Millis;
+use waggle_domain::base::id::MemoryId;
 use waggle_domain::graph::transcript::{Agent, Counters, Project, Session, TenantState, Turn};
 
+use super::field::persisted;
 use super::generated as pb;
-use super::malformed::{Malformed, bounded, id, ids, texts, word};
+use super::malformed::{Malformed, bounded, id};
 use super::message::{Persisted, needed};
 
-impl Persisted for Turn {
-    type Message = pb::Turn;
+persisted!(Turn as pb::Turn, "turn" {
+    id, pair, scope, role, turn_index, text, observed_at, recorded_at, author, memories,
+});
 
-    fn to_message(&self) -> pb::Turn {
-        pb::Turn {
-            id: self.id.bytes().to_vec(),
-            pair: self.pair.bytes().to_vec(),
-            scope: Some(self.scope.to_message()),
-            role: self.role.number().into(),
-            turn_index: self.turn_index,
-            text: self.text.clone(),
-            observed_at: self.observed_at.0,
-            recorded_at: self.recorded_at.0,
-            author: self.author.0.clone(),
-            memories: self.memories.iter().map(|id| id.bytes().to_vec()).collect(),
-        }
-    }
+persisted!(Session as pb::Session, "session" {
+    project, session_id, agents, title, first_used_at, last_used_at, turn_count, memory_count, curated_turns,
+});
 
-    fn from_message(m: pb::Turn) -> Result<Self, Malformed> {
-        Ok(Self {
-            id: id("turn.id", &m.id, TurnId::from_bytes)?,
-            pair: id("turn.pair", &m.pair, PairId::from_bytes)?,
-            scope: needed("turn.scope", m.scope)?,
-            role: word("turn.role", m.role, Role::from_number)?,
-            turn_index: m.turn_index,
-            text: m.text,
-            observed_at: Millis(m.observed_at),
-            recorded_at: Millis(m.recorded_at),
-            author: Principal(m.author),
-            memories: ids("turn.memories", &m.memories, MemoryId::from_bytes)?,
-        })
-    }
-}
+persisted!(Project as pb::Project, "project" { name, namespace, first_used_at, last_used_at, counters });
 
-impl Persisted for Session {
-    type Message = pb::Session;
-
-    fn to_message(&self) -> pb::Session {
-        pb::Session {
-            project: self.project.clone(),
-            session_id: self.session_id.clone(),
-            agents: self.agents.clone(),
-            title: self.title.clone(),
-            first_used_at: self.first_used_at.0,
-            last_used_at: self.last_used_at.0,
-            turn_count: self.turn_count,
-            memory_count: self.memory_count,
-            curated_turns: self.curated_turns,
-        }
-    }
-
-    fn from_message(m: pb::Session) -> Result<Self, Malformed> {
-        Ok(Self {
-            project: m.project,
-            session_id: m.session_id,
-            agents: texts("session.agents", m.agents)?,
-            title: m.title,
-            first_used_at: Millis(m.first_used_at),
-            last_used_at: Millis(m.last_used_at),
-            turn_count: m.turn_count,
-            memory_count: m.memory_count,
-            curated_turns: m.curated_turns,
-        })
-    }
-}
-
-impl Persisted for Project {
-    type Message = pb::Project;
-
-    fn to_message(&self) -> pb::Project {
-        pb::Project {
-            name: self.name.clone(),
-            namespace: self.namespace.clone(),
-            first_used_at: self.first_used_at.0,
-            last_used_at: self.last_used_at.0,
-            counters: Some(self.counters.to_message()),
-        }
-    }
-
-    fn from_message(m: pb::Project) -> Result<Self, Malformed> {
-        Ok(Self {
-            name: m.name,
-            namespace: m.namespace,
-            first_used_at: Millis(m.first_used_at),
-            last_used_at: Millis(m.last_used_at),
-            counters: needed("project.counters", m.counters)?,
-        })
-    }
-}
-
-impl Persisted for Agent {
-    type Message = pb::Agent;
-
-    fn to_message(&self) -> pb::Agent {
-        pb::Agent {
-            name: self.name.clone(),
-            last_used_at: self.last_used_at.0,
-            memory_count: self.memory_count,
-            turn_count: self.turn_count,
-        }
-    }
-
-    fn from_message(m: pb::Agent) -> Result<Self, Malformed> {
-        Ok(Self {
-            name: m.name,
-            last_used_at: Millis(m.last_used_at),
-            memory_count: m.memory_count,
-            turn_count: m.turn_count,
-        })
-    }
-}
+persisted!(Agent as pb::Agent, "agent" { name, last_used_at, memory_count, turn_count });
 
 impl Persisted for Counters {
     type Message = pb::Counters;

@@ -1,11 +1,12 @@
 //! The storage state of turns, and the command that changes it. Compressed bodies are decoded here.
 
-use waggle_domain::base::id::{EvidenceId, MemoryId, TurnId};
+use waggle_domain::base::id::TurnId;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::transcript::storage::{
     Body, ChangeTurns, Codec, Totals, TranscriptRow, TurnChange, TurnInfo, TurnLink,
 };
 
+use super::field::persisted;
 use super::generated as pb;
 use super::limits::ROW_BYTES_MAX;
 use super::malformed::{Malformed, bounded, bounded_bytes, id, ids, need, tenant, word};
@@ -97,29 +98,7 @@ impl Persisted for TranscriptRow {
     }
 }
 
-impl Persisted for TurnLink {
-    type Message = pb::TurnLink;
-
-    fn to_message(&self) -> pb::TurnLink {
-        pb::TurnLink {
-            evidence: self.evidence.bytes().to_vec(),
-            memory: self.memory.bytes().to_vec(),
-            turn: self.turn.bytes().to_vec(),
-            start: self.start,
-            end: self.end,
-        }
-    }
-
-    fn from_message(m: pb::TurnLink) -> Result<Self, Malformed> {
-        Ok(Self {
-            evidence: id("link.evidence", &m.evidence, EvidenceId::from_bytes)?,
-            memory: id("link.memory", &m.memory, MemoryId::from_bytes)?,
-            turn: id("link.turn", &m.turn, TurnId::from_bytes)?,
-            start: m.start,
-            end: m.end,
-        })
-    }
-}
+persisted!(TurnLink as pb::TurnLink, "link" { evidence, memory, turn, start, end });
 
 impl Persisted for ChangeTurns {
     type Message = pb::ChangeTurns;
