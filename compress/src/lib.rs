@@ -1,4 +1,4 @@
-//! The one capped decompressor. Every place where compressed bytes enter reads them through this crate.
+//! The capped decompressor for what nodes store and exchange. Backups and office files have caps of their own.
 
 mod budget;
 #[cfg(test)]

@@ -60,7 +60,7 @@ pub(super) fn capturing(
     let head = state.head;
     let mut records = Records::new(tx, state, stamp, cause);
     match (cause, &outcome) {
-        _ if !records.is_format_3() => {}
+        _ if !records.is_at_least_format_3() => {}
         (Cause::Split, Outcome::Updated { id, .. }) => records.keep_apart(*id),
         (Cause::Rules, _) => records
             .tx

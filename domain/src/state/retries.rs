@@ -14,16 +14,16 @@ pub(crate) fn first_outcome(tables: &dyn ReadTables, tenant: &TenantId, request:
         Some(Row::Request(row)) => Some(row),
         _ => None,
     };
-    let is_format_3 = || typed::format(tables) >= FormatVersion::THIRD;
+    let is_at_least_format_3 = || typed::format(tables) >= FormatVersion::THIRD;
     // The first attempt may be from before format 3.
     let unscoped = || {
         let row = find(RequestId(request.id.unscoped()?.to_owned()))?;
-        (row.arguments == request.arguments && is_format_3()).then_some(row)
+        (row.arguments == request.arguments && is_at_least_format_3()).then_some(row)
     };
     let row = find(request.id.clone()).or_else(unscoped)?;
     Some(match row.outcome {
         _ if row.arguments != request.arguments => Outcome::Rejected(Rejection::RequestIdReused),
-        Outcome::Rejected(Rejection::PendingApproval { id }) if is_format_3() => {
+        Outcome::Rejected(Rejection::PendingApproval { id }) if is_at_least_format_3() => {
             Outcome::Rejected(decision(TenantRows::new(tables, tenant), id))
         }
         outcome => outcome,

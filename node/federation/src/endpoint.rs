@@ -325,7 +325,7 @@ impl Federation {
             errors: link.errors.clone(),
             rules: link.rules.clone(),
             obstacles: link.obstacles.clone(),
-            format: link.session.as_ref().map_or(0, |session| session.peer_format()),
+            format: link.session.as_ref().map_or(0, |session| session.peer_format.number()),
         };
         self.peers
             .lock()

@@ -70,12 +70,12 @@ impl Session {
 
     /// An earlier release would count the request as a violation. Any response tells its format, also a refusal.
     async fn takes_erasures(&self, tenant: &TenantId) -> Result<bool, Error> {
-        if self.peer_format() < FormatVersion::EIGHTH.0 {
+        if !self.peer_format.is_at_least(FormatVersion::EIGHTH) {
             let _permit = self.receiving.acquire().await;
             self.exchange(self.request(tenant, request::Kind::Fetch(Keys::default())))
                 .await?;
         }
-        Ok(self.peer_format() >= FormatVersion::EIGHTH.0)
+        Ok(self.peer_format.is_at_least(FormatVersion::EIGHTH))
     }
 
     /// The response is the same whatever this site had, so the peer learns nothing of it.

@@ -88,8 +88,8 @@ impl Receiver<'_> {
     }
 
     fn check_clock(&self, record: &Record) -> Result<(), Error> {
-        let is_format_3 = self.rows.format() >= FormatVersion::THIRD;
-        let ahead_max = if is_format_3 {
+        let is_at_least_format_3 = self.rows.format() >= FormatVersion::THIRD;
+        let ahead_max = if is_at_least_format_3 {
             CLOCK_AHEAD_MAX_FORMAT_3
         } else {
             CLOCK_AHEAD_MAX

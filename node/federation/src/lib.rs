@@ -17,6 +17,7 @@ mod names;
 #[doc(hidden)]
 pub mod obstacle;
 pub mod outbound;
+mod peer_format;
 mod session;
 #[doc(hidden)]
 pub mod spans;

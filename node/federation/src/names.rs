@@ -32,7 +32,7 @@ impl Session {
         let mut stored = None;
         let mut followed = Followed::default();
         loop {
-            let is_supported = self.peer_format().min(self.federation.host.format()) >= FormatVersion::SEVENTH.0;
+            let is_supported = self.peer_format.number().min(self.federation.host.format()) >= FormatVersion::SEVENTH.0;
             let mut is_pending = false;
             if is_supported {
                 match self.update_names(tenant, &mut stored, &mut followed).await {

@@ -1,4 +1,19 @@
 //! One connection to a peer: serves its requests, and pulls the feed of every tenant that receives from it.
+//!
+//! Say that Berlin and Lisbon share the project `handbook`, and somebody in Berlin saves a note there.
+//!
+//! 1. Berlin's apply turns the write into a *record*, the replicated state of that note, and appends the record's key to the
+//!    tenant's *feed*. Nothing is pushed.
+//! 2. Lisbon keeps one [`Pull`] open, which names Lisbon's *checkpoint*: the position in Berlin's feed that Lisbon has stored.
+//!    See [`Session::pull`].
+//! 3. Berlin's [`Session::serve`] passes the pull to the leader of the tenant's shard. The leader answers with a *batch*: the
+//!    records after the checkpoint that the share rules of both sites allow.
+//! 4. Lisbon proposes the batch to its own shard as one [`Merge`]. The records and the new checkpoint commit together, so a
+//!    crash neither loses a batch nor skips one.
+//!
+//! The same connection carries Berlin's pulls of Lisbon's feed. After an outage, each site goes on from its checkpoint, so
+//! catching up needs no other code. If both sites edited the note meanwhile, each merge finds two revisions of one record.
+//! `domain/src/apply/federation/losers.rs` tells what becomes of them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,6 +34,7 @@ use waggle_proto::wire::federation::{
 
 use crate::frame::{self, LARGE_BYTES_MAX, SMALL_BYTES_MAX};
 use crate::outbound::response_bytes_max;
+use crate::peer_format::PeerFormat;
 use crate::{Code, Error, Federation, TENANTS_PER_PEER_MAX, convert, obstacle, telemetry};
 
 /// Large batches in flight per connection and direction.
@@ -46,8 +62,7 @@ pub struct Session {
     sending: Semaphore,
     pub(crate) erasing: tokio::sync::Mutex<()>,
     violations: AtomicU32,
-    /// The peer's data format, or 0 while that is unknown.
-    format: AtomicU32,
+    pub(crate) peer_format: PeerFormat,
 }
 
 impl Session {
@@ -60,7 +75,7 @@ impl Session {
             sending: Semaphore::new(LARGE_MAX),
             erasing: tokio::sync::Mutex::default(),
             violations: AtomicU32::new(0),
-            format: AtomicU32::new(0),
+            peer_format: PeerFormat::default(),
         }
     }
 
@@ -160,20 +175,16 @@ impl Session {
         checked(self.exchange(self.request(tenant, kind)).await?)
     }
 
-    pub(crate) fn peer_format(&self) -> u32 {
-        self.format.load(Ordering::Relaxed)
-    }
-
-    /// A release before 0.5.0 shows its format only in a batch. If it sends nothing, it counts as one that drops attributes.
+    /// The peer's format, after asking for it if necessary.
     async fn find_format(&self, tenant: &TenantId) -> Result<u32, Error> {
-        if self.peer_format() == 0 && self.federation.host.format() >= FormatVersion::SEVENTH.0 {
+        if self.peer_format.needs_probe(self.federation.host.format()) {
             let _permit = self.receiving.acquire().await;
             match self.remote(tenant, request::Kind::Fetch(Keys::default())).await {
                 Err(error) if error.code != Code::NotShared => return Err(error),
                 _ => {}
             }
         }
-        Ok(self.peer_format())
+        Ok(self.peer_format.number())
     }
 
     pub(crate) fn request(&self, tenant: &TenantId, kind: request::Kind) -> Request {
@@ -207,14 +218,7 @@ impl Session {
         };
         let (response, bytes) = timeout(RESPONSE_TIMEOUT, exchange).await??;
         telemetry::transferred(&self.peer.name, telemetry::INBOUND, records_in(&response), bytes);
-        let shown = response.batch.as_ref().map_or(0, |batch| {
-            if batch.has_attributes {
-                FormatVersion::SIXTH.0
-            } else {
-                FormatVersion::FIFTH.0
-            }
-        });
-        self.format.fetch_max(response.format.max(shown), Ordering::Relaxed);
+        self.peer_format.learn_from_response(&response);
         Ok(response)
     }
 
@@ -291,6 +295,8 @@ impl Session {
         };
         let merged = self.local(tenant, call::Kind::Merge(merge)).await?;
         next.refused = merged.refused;
+        // A batch only refers to the revisions that this site wrote. A site that was restored from a backup may have lost them,
+        // so the merge asks for the same batch again, with those revisions whole.
         if !merged.recover {
             return Ok(next);
         }
@@ -337,7 +343,7 @@ impl Session {
         {
             let sharing = self.federation.directory().sharing(tenant, &self.peer.name);
             let (mut rules, further) = convert::rules_for_peer(&sharing);
-            if self.peer_format() >= FormatVersion::EIGHTH.0 {
+            if self.peer_format.is_at_least(FormatVersion::EIGHTH) {
                 rules.extend(further);
             }
             response.rules = Some(PeerRules {
@@ -358,7 +364,7 @@ impl Session {
     async fn respond(&self, mut request: Request) -> Result<Response, Error> {
         // A tenant that does not exist looks the same as one that is not shared.
         let tenant: TenantId = request.tenant.parse().map_err(|_| Code::NotShared)?;
-        self.format.fetch_max(request.format, Ordering::Relaxed);
+        self.peer_format.learn_from_request(&request);
         convert::take_further_rules(&mut request, self.federation.host.format());
         self.federation
             .note_rules(&self.peer.name, &tenant, convert::peer_rules_of(&request));

@@ -128,7 +128,7 @@ impl Records<'_, '_> {
             );
         }
         let mut was = Validity::of(&old);
-        if self.is_format_3() {
+        if self.is_at_least_format_3() {
             // Each site that loses the winner drops its name, and the others must keep it.
             was.superseded_by
                 .take_if(|winner| self.tx.rows().tombstone(*winner).is_some());
@@ -179,7 +179,7 @@ impl Records<'_, '_> {
         };
         let new = self.tx.rows().link_of(source, relationship, target).map(Value::of_link);
         if new != old.map(Value::of_link) {
-            if self.is_format_3() && new.is_none() {
+            if self.is_at_least_format_3() && new.is_none() {
                 self.set_link_reach(key);
             }
             self.write(key, &one | &other, new.unwrap_or(Value::Removed));
@@ -188,7 +188,7 @@ impl Records<'_, '_> {
 
     /// One step of the initial scan: turns in session order, then memories with their evidence and links.
     pub(super) fn scan(&mut self, site: &str) -> Result<(), Rejection> {
-        if self.is_format_3() && self.rename(site) {
+        if self.is_at_least_format_3() && self.rename(site) {
             return Ok(());
         }
         let known = self.state.tracked.len();

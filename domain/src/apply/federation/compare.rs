@@ -96,7 +96,7 @@ impl Records<'_, '_> {
     /// Merges as if both had been stored at one site. Every site picks the lower id as the survivor.
     fn merge_twin(&mut self, twin: &Memory, survivor: &Memory) {
         let is_decided = |memory: &Memory| self.get(RecordKey::Merge(memory.id)).is_some();
-        if is_decided(twin) || self.is_format_3() && is_decided(survivor) {
+        if is_decided(twin) || self.is_at_least_format_3() && is_decided(survivor) {
             return;
         }
         let projects = Projects::from([twin.scope.project_key()]);

@@ -26,7 +26,7 @@ pub(super) enum Renewal {
 }
 
 impl Records<'_, '_> {
-    pub(super) fn is_format_4(&self) -> bool {
+    pub(super) fn is_at_least_format_4(&self) -> bool {
         self.tx.format >= FormatVersion::FOURTH
     }
 
@@ -34,7 +34,7 @@ impl Records<'_, '_> {
     pub(super) fn generation_of(&self, key: RecordKey) -> u32 {
         let stored = |key| self.tx.rows().record(key).map_or(0, |record| record.generation);
         match key {
-            _ if !self.is_format_4() => 0,
+            _ if !self.is_at_least_format_4() => 0,
             RecordKey::Evidence(_) => 0,
             RecordKey::Link(source, _, target) => {
                 stored(RecordKey::Memory(source)).saturating_add(stored(RecordKey::Memory(target)))
@@ -269,7 +269,7 @@ impl Records<'_, '_> {
     /// Deletes a link, or the parts of a memory, whose generation is over. One of a later generation waits.
     pub(super) fn discard_outdated(&mut self, key: RecordKey) {
         let (keys, memories) = match key {
-            _ if !self.is_format_4() => return,
+            _ if !self.is_at_least_format_4() => return,
             RecordKey::Memory(id) => (
                 vec![RecordKey::Attributes(id), RecordKey::Validity(id), RecordKey::Merge(id)],
                 vec![id],

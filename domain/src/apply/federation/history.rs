@@ -14,7 +14,7 @@ const VERSIONS_MAX: usize = 100;
 impl Records<'_, '_> {
     pub(super) fn create_memory(&mut self, memory: Memory, projects: Projects) {
         let (id, key) = (memory.id, RecordKey::Memory(memory.id));
-        if !self.is_format_3() || memory.recorded_at == self.tx.now || self.get(key).is_some() {
+        if !self.is_at_least_format_3() || memory.recorded_at == self.tx.now || self.get(key).is_some() {
             return self.create(key, projects, Value::of_memory(memory));
         }
         let mut states = self.tx.rows().versions(id, VERSIONS_MAX);

@@ -23,7 +23,7 @@ impl Records<'_, '_> {
         let (Some(one), Some(other)) = (rows.resolved(source), rows.resolved(target)) else {
             if [source, target].iter().any(|end| rows.tombstone(*end).is_some()) {
                 self.delete(record.key);
-                if self.is_format_3() && relationship == Relationship::Contradicts && !record.is_deleted() {
+                if self.is_at_least_format_3() && relationship == Relationship::Contradicts && !record.is_deleted() {
                     // The deleted end may be a conflict copy of the other.
                     [source, target]
                         .map(RecordKey::Memory)
@@ -44,7 +44,7 @@ impl Records<'_, '_> {
             });
         };
         // A peer brought it back from its trash, which an erasure at this site does not search.
-        if self.is_format_4() && shown.is_none() {
+        if self.is_at_least_format_4() && shown.is_none() {
             if rows.was_erased(link.id) {
                 return self.write(record.key, record.projects, Value::Removed);
             }

@@ -1,4 +1,23 @@
 //! What loses to a concurrent change: a text becomes a conflict copy, and a cycle of replacements is opened again.
+//!
+//! # Two edits of one note
+//!
+//! A note says "The office opens at 8". While the link is down, Berlin edits it to "at 9" on Monday, and Lisbon to "at 10" on
+//! Tuesday. Neither edit has seen the other. Once the link is back, the note's [`Record`] therefore has two *heads* at both
+//! sites, ordered by their clocks.
+//!
+//! * The later head wins. The note keeps its ID, and says "at 10" at both sites.
+//! * "At 9" is the *loser*. [`Records::keep_losers`] stores that text as a new memory, the *conflict copy*, and opens a conflict
+//!   between the copy and the note. A person or the curator then decides which is true.
+//! * Each site derives the copy's ID from the losing revision, so both make the same copy without talking to each other.
+//! * If somebody deletes the copy, [`Records::remove_lost_text`] also takes "at 9" out of the note's history.
+//!
+//! An edit also loses if the other site has merged the note into another meanwhile. Equal texts make no copy.
+//!
+//! # Two notes that replace each other
+//!
+//! During the outage, Berlin decides that note A replaces note B, and Lisbon that B replaces A. Applying both would leave
+//! neither note current. [`Records::open_cycle`] undoes the earlier decision, and opens a conflict between the two notes.
 
 use std::collections::BTreeSet;
 
@@ -19,14 +38,16 @@ impl Records<'_, '_> {
     /// Gives each text that lost to a concurrent edit or merge a memory of its own, in conflict with the original.
     ///
     /// The copy's record holds the losing revision unchanged, so every site derives the same one, with the true origin.
+    /// `merged_text` is set if the memory was merged into another, and dates the text that the merge saw.
     pub(super) fn keep_losers(&mut self, id: MemoryId, record: &Record, merged_text: Option<Stamp>) {
         let survivor = merged_text.and_then(|_| self.tx.rows().resolved(id));
         let mut seen: Vec<&Memory> = survivor.iter().collect();
         for (rank, head) in record.heads.iter().rev().enumerate() {
             let Value::Memory(text) = &head.value else { continue };
-            if rank > 0 && self.is_format_3() && record.is_stale_copy(&head.id) {
+            if rank > 0 && self.is_at_least_format_3() && record.is_stale_copy(&head.id) {
                 continue;
             }
+            // The newest head has rank 0. It loses too if a merge removed the memory without having seen that text.
             let lost = rank > 0 || merged_text.is_some_and(|merged| head.id.stamp > merged);
             if lost && text.id == id && !seen.iter().any(|other| same_text(other, text)) {
                 let copy = head.id.conflict_copy(id);
@@ -41,7 +62,10 @@ impl Records<'_, '_> {
                         });
                         self.open_conflict(copy, id, record.projects.clone());
                     }
-                    Some(copy) if copy.is_deleted() && rank > 0 && self.is_format_3() && !self.is_local(copy.key) => {
+                    // Somebody has deleted the copy, so the losing text must leave the original's record as well.
+                    Some(copy)
+                        if copy.is_deleted() && rank > 0 && self.is_at_least_format_3() && !self.is_local(copy.key) =>
+                    {
                         let mut without = record.clone();
                         without.heads.retain(|other| other.id != head.id);
                         without.superseded = BTreeSet::from([head.id.clone()]);

@@ -59,7 +59,7 @@ impl Records<'_, '_> {
             let memory = self.assemble(id, &record);
             let is_superseded = memory.as_ref().is_some_and(|memory| memory.superseded_by.is_some());
             self.show_memory(id, &record, memory);
-            if is_superseded && self.is_format_3() {
+            if is_superseded && self.is_at_least_format_3() {
                 self.open_cycle(id);
             }
         }
@@ -95,7 +95,7 @@ impl Records<'_, '_> {
     }
 
     fn delete_memory(&mut self, id: MemoryId) {
-        if self.is_format_3() {
+        if self.is_at_least_format_3() {
             self.inherit_erasure(id);
         }
         for part in [
@@ -144,7 +144,7 @@ impl Records<'_, '_> {
             .chain([&deleted.content, &deleted.label])
             .collect();
         attributes.aliases.retain(|alias| !wordings.contains(&&alias.text));
-        if self.is_format_3() {
+        if self.is_at_least_format_3() {
             self.remove_earlier_wording(survivor.id, &wordings);
         }
         if attributes.aliases != survivor.aliases {
@@ -175,8 +175,9 @@ impl Records<'_, '_> {
         let of_text = facts::LineFacts::of(&memory);
         let part = |key| self.get(key).filter(|part| part.projects == record.projects);
         let heads = part(RecordKey::Attributes(id)).map_or_else(Vec::new, |part| {
-            let is_stale =
-                |head: &&Revision| self.is_format_3() && Some(*head) != part.winner() && part.is_stale_copy(&head.id);
+            let is_stale = |head: &&Revision| {
+                self.is_at_least_format_3() && Some(*head) != part.winner() && part.is_stale_copy(&head.id)
+            };
             part.heads.iter().filter(|head| !is_stale(head)).cloned().collect()
         });
         let attributes = heads
@@ -241,7 +242,7 @@ impl Records<'_, '_> {
             open_conflict_count: old.open_conflict_count,
             ..memory
         };
-        if self.is_format_3() {
+        if self.is_at_least_format_3() {
             new.aliases = with_earlier_wording(new.aliases, &old.aliases);
         }
         if new == old || new.scope.project_key() != old.scope.project_key() {

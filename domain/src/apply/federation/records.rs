@@ -67,13 +67,13 @@ impl<'t, 'a> Records<'t, 'a> {
         }
     }
 
-    pub(super) fn is_format_3(&self) -> bool {
+    pub(super) fn is_at_least_format_3(&self) -> bool {
         self.tx.format >= FormatVersion::THIRD
     }
 
     /// A local value as a revision holds it.
     pub(super) fn outgoing(&self, mut value: Value) -> Value {
-        if self.is_format_3() {
+        if self.is_at_least_format_3() {
             value.retain_aliases(|alias| !wording::is_earlier(alias));
         }
         if self.tx.stores_facts() {
@@ -123,7 +123,7 @@ impl<'t, 'a> Records<'t, 'a> {
     pub(super) fn write_in(&mut self, generation: u32, key: RecordKey, projects: Projects, value: Value) {
         let heads = self.get(key).map(|record| record.heads).unwrap_or_default();
         let after = |newest: &Revision| match newest.id.stamp {
-            Stamp { wall, .. } if self.is_format_3() && newest.id.is_backdated() => Stamp {
+            Stamp { wall, .. } if self.is_at_least_format_3() && newest.id.is_backdated() => Stamp {
                 wall: wall.plus(1),
                 logical: 0,
             },
@@ -182,7 +182,7 @@ impl<'t, 'a> Records<'t, 'a> {
         }
         if let Some(newest) = record.heads.last() {
             let is_plausible = newest.id.stamp.wall <= self.stamp.wall.plus(SKEW_MAX) && !newest.id.is_backdated();
-            if is_plausible || !self.is_format_3() {
+            if is_plausible || !self.is_at_least_format_3() {
                 self.clock = self.clock.max(newest.id.stamp);
             }
             if let RecordKey::Memory(id) = record.key {
@@ -199,7 +199,7 @@ impl<'t, 'a> Records<'t, 'a> {
         self.enqueue(record.key);
         if let Some(mark) = record.erasure_mark().filter(|mark| {
             shipped.erased
-                && (self.is_format_4() || !matches!(record.key, RecordKey::Evidence(_)))
+                && (self.is_at_least_format_4() || !matches!(record.key, RecordKey::Evidence(_)))
                 && !self.tx.rows().has_flag_key(*mark)
         }) {
             self.tx.set_flag_key(mark);
@@ -239,7 +239,7 @@ impl<'t, 'a> Records<'t, 'a> {
         for id in after.difference(&before) {
             self.put(FederationKey::Dependent(*id, key), FederationRow::Dependent);
         }
-        if self.is_format_3() && new.is_deleted() && !new.is_derived_tombstone() {
+        if self.is_at_least_format_3() && new.is_deleted() && !new.is_derived_tombstone() {
             self.set_reach(&new, old.as_ref());
         }
         if matches!(key, RecordKey::Link(..)) && old.is_some() {
@@ -274,7 +274,7 @@ impl<'t, 'a> Records<'t, 'a> {
             }
             (RecordKey::Memory(id), Some(Value::Memory(memory))) if is_deleted && !self.is_local(key) => {
                 self.remove_merged_wording(id, memory);
-                if self.is_format_3() && memory.id != id {
+                if self.is_at_least_format_3() && memory.id != id {
                     self.remove_lost_text(memory);
                 }
             }

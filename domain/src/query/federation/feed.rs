@@ -77,7 +77,7 @@ pub struct Outbound<'a> {
     sources: Option<BTreeSet<String>>,
     /// The peer's data format, if this site has format 7 and the terms say it.
     peer_format: Option<FormatVersion>,
-    is_format_3: bool,
+    is_at_least_format_3: bool,
     last_read: RefCell<Option<Rc<Memory>>>,
     /// Up to this sequence, the peer has what this feed allows.
     earlier: Option<(u64, Box<Self>)>,
@@ -96,7 +96,7 @@ impl<'a> Outbound<'a> {
             sources: None,
             peer_format: None,
             last_read: RefCell::default(),
-            is_format_3: rows.format() >= FormatVersion::THIRD,
+            is_at_least_format_3: rows.format() >= FormatVersion::THIRD,
             earlier: None,
         }
     }
@@ -125,7 +125,7 @@ impl<'a> Outbound<'a> {
     /// Names the other sites that the peer receives from. Without transit, it gets no text of any further site.
     #[must_use]
     pub fn with_sources(mut self, sources: Option<BTreeSet<String>>) -> Self {
-        self.sources = sources.filter(|_| self.is_format_3);
+        self.sources = sources.filter(|_| self.is_at_least_format_3);
         let capabilities = self.sources.as_ref().and_then(Capabilities::among);
         self.peer_format = capabilities.map(|peer| peer.format);
         let has_team_rule = capabilities.is_none_or(|peer| peer.has_team_rule);
@@ -345,7 +345,7 @@ impl<'a> Outbound<'a> {
     /// Whether a revision may cross. This site's own first loses the wordings that stay here.
     fn admit(&self, head: &mut Revision, transit: bool, turns: bool) -> bool {
         let is_ours = head.id.site == self.site;
-        if head.id.site == self.peer || !self.is_format_3 {
+        if head.id.site == self.peer || !self.is_at_least_format_3 {
             return head.id.site == self.peer || is_ours || transit;
         }
         let mut quoted = None;
@@ -426,7 +426,7 @@ impl<'a> Outbound<'a> {
         let (records, next) = self.rows.records_after(after);
         // Whether this evidence crossed depends on the wording when it was offered, so a peer may rightly lack it.
         let is_optional = |record: &Record| match record.value() {
-            Some(Value::Evidence(of, _)) if self.is_format_3 => self
+            Some(Value::Evidence(of, _)) if self.is_at_least_format_3 => self
                 .resolved(*of)
                 .is_some_and(|memory| wording::is_reworded(&memory, *of)),
             _ => false,
