@@ -20,3 +20,5 @@ pub mod state;
 pub mod query;
 
 pub mod apply;
+
+mod legacy;

@@ -21,6 +21,7 @@ mod conditions;
 mod cursor;
 mod fault;
 mod host_origin;
+mod legacy;
 mod limits;
 mod metric;
 mod model;

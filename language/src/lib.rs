@@ -8,6 +8,7 @@ pub mod deleted;
 pub mod dialogue;
 pub mod extract;
 pub mod fragment;
+mod legacy;
 pub mod overlap;
 pub mod passage;
 pub mod quotation;

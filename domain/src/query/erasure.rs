@@ -14,4 +14,3 @@ pub mod review;
 pub mod search;
 mod sections;
 pub mod select;
-mod until_format_4;

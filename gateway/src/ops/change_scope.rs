@@ -6,9 +6,9 @@ use waggle_domain::governance::repositories::is_shared_name;
 use waggle_domain::graph::attributes::Provenance;
 use waggle_language::extract::first_words;
 
-use super::former_tags::FormerTags;
 use super::prelude::*;
 use super::store_node::Stored;
+use crate::legacy::former_tags::FormerTags;
 use crate::route::Call;
 
 #[derive(Deserialize, JsonSchema)]

@@ -3,10 +3,10 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::governance::repositories::ALL;
 use waggle_domain::graph::attributes::MemoryAttributes;
 
-use super::former_tags::FormerTags;
 use super::prelude::*;
 use super::quote::{self, KEEP_OUT, LACKS_REQUEST, Quote, WORDS_HIDDEN};
 use super::related_lines::{self, RelatedLine};
+use crate::legacy::former_tags::FormerTags;
 
 const NOTHING_SUPERSEDED: &str =
     "nothing was superseded: those IDs are of this memory, of replaced ones, or of turns without a rule";

@@ -2,11 +2,11 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::state::command::UpdateMemory;
 use waggle_domain::state::import::check;
 
-use super::former_tags::FormerTags;
 use super::prelude::*;
 use super::quote::{self, KEEP_OUT, LACKS_REQUEST, Quote, WORDS_HIDDEN};
 use super::related_lines::{self, RelatedLine};
 use super::store_node::{Validity, not_blank};
+use crate::legacy::former_tags::FormerTags;
 
 const REPLACED: &str = "nothing was changed, because that memory has been replaced. If your text should hold instead of its \
                         successor's, update the successor.";

@@ -10,7 +10,7 @@ use waggle_domain::graph::removal::HiddenPassages;
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
 
-use super::until_format_7::{all_deleted_passages, hidden_passages, passages};
+use crate::legacy::deleted_passages::{all_deleted_passages, hidden_passages, passages};
 
 /// Lets a turn of an export say what recall leaves out of it.
 pub fn mark_for_export(rows: TenantRows<'_>, turn: &mut Turn) {

@@ -18,6 +18,7 @@ mod federation;
 mod guards;
 mod health;
 mod jobs;
+mod legacy;
 mod node;
 mod plan;
 mod relay;

@@ -1,7 +1,7 @@
 //! `waggle backup restore-tenant` and `undo-restore`. The command reads the backup; the cluster compares, stages and switches.
 
-mod by_import;
 mod erasures;
+mod legacy;
 mod members;
 mod report;
 
@@ -95,7 +95,7 @@ pub(super) fn run(mut args: Args) -> Result<()> {
                 .next("run `waggle cluster finalize-upgrade`")
                 .into());
         }
-        return by_import::run(args);
+        return legacy::run(args);
     }
     let (source, target) = (
         Remote { admin: &admin, tenant },

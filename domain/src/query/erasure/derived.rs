@@ -68,7 +68,7 @@ pub(super) fn is_made_from(literal: &Literal, memory: &Memory, evidence: &[Evide
 
 /// The versions that were replaced by a duplicate write which added tags or metadata, and whose evidence is `selected`.
 /// A version does not record its session, so it counts unless evidence that stays was given at that very moment.
-pub(super) fn merges(memory: &Memory, versions: &[Version], evidence: &[Evidence], selected: &[&Evidence]) -> Vec<u32> {
+pub(crate) fn merges(memory: &Memory, versions: &[Version], evidence: &[Evidence], selected: &[&Evidence]) -> Vec<u32> {
     let spoke = |author: &Principal| selected.iter().any(|evidence| evidence.author == *author);
     let is_of_another = |version: &Version| {
         let same_moment = evidence.iter().filter(|one| one.observed_at == version.replaced_at);

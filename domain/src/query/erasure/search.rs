@@ -285,12 +285,12 @@ impl Search<'_> {
         }
     }
 
-    pub(super) fn is_author(&self, author: &Principal) -> bool {
+    pub(crate) fn is_author(&self, author: &Principal) -> bool {
         self.has(&Name::Author(author.0.clone()))
     }
 
     /// Whether something written in this scope by this author is selected.
-    pub(super) fn origin(&self, scope: &Scope, author: &Principal) -> bool {
+    pub(crate) fn origin(&self, scope: &Scope, author: &Principal) -> bool {
         !self.is_textual() && names_of(scope, author).iter().any(|name| self.has(name))
     }
 

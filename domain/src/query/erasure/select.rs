@@ -14,7 +14,7 @@ use crate::state::tables::Row;
 use crate::state::tables::typed::TenantRows;
 
 /// More than the versions, or the evidence, that one memory keeps.
-pub(super) const HISTORY_MAX: usize = (Memory::VERSIONS_KEPT_MAX + Memory::EVIDENCE_KEPT_MAX) as usize;
+pub(crate) const HISTORY_MAX: usize = (Memory::VERSIONS_KEPT_MAX + Memory::EVIDENCE_KEPT_MAX) as usize;
 
 /// Whether a text contains what is to be erased.
 pub type Matcher<'a> = &'a dyn Fn(&str) -> bool;

@@ -8,7 +8,7 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
-use waggle_domain::federation::{Action, Batch, Federate, FederationKey, RecordKey, Rules, Shipped};
+use waggle_domain::federation::{Action, Federate, FederationKey, RecordKey, Rules};
 use waggle_domain::governance::policy::Policy;
 use waggle_domain::graph::memory::Vector;
 use waggle_domain::state::command::Command;
@@ -25,6 +25,7 @@ use super::registry::decode_policy;
 use super::{Site, refusal, status};
 use crate::engine::Engine;
 use crate::error::CallError;
+use crate::legacy;
 
 /// How long a pull waits for a change. Below the timeout of a call between nodes.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(2);
@@ -290,19 +291,7 @@ impl Feed<'_> {
             }
             Err(error) => return Ok(refusal(error)),
         };
-        if self.site.engine.require_format(FormatVersion::THIRD).is_err() {
-            batch.records.iter_mut().for_each(|shipped| shipped.erased = false);
-        }
-        if self.site.engine.require_format(FormatVersion::FOURTH).is_err() {
-            batch
-                .records
-                .iter_mut()
-                .for_each(|shipped| shipped.record.generation = 0);
-        }
-        if self.site.engine.require_format(FormatVersion::SIXTH).is_err() {
-            let heads = batch.records.iter_mut().flat_map(|shipped| &mut shipped.record.heads);
-            heads.for_each(|head| head.value.drop_extension());
-        }
+        legacy::federation::drop_later_fields(&self.site.engine, &mut batch);
         if batch.records.iter().any(|shipped| !shipped.record.is_deleted()) {
             self.check_room()?;
         }
@@ -311,7 +300,7 @@ impl Feed<'_> {
         let actions = self.read(move |engine, rows, peer| {
             // Between sites of format 7 a revision stays as it was signed, and apply keeps the audience.
             if !has_facts || rows.format() < FormatVersion::SEVENTH {
-                inherit_attributes(rows, &mut batch, is_peer_later);
+                legacy::federation::inherit_attributes(rows, &mut batch, is_peer_later);
             }
             let mut actions = notices.actions(engine, rows, peer, &batch);
             actions.push(Action::Merge(batch));
@@ -324,34 +313,6 @@ impl Feed<'_> {
             refused: self.read(|_, rows, peer| report_refused(rows, peer, keys)).await?,
             ..Reply::default()
         })
-    }
-}
-
-/// An edit at a site of an earlier format must not take a memory's audience, folders or facts away here.
-fn inherit_attributes(rows: TenantRows<'_>, batch: &mut Batch, is_peer_later: bool) {
-    for Shipped { record, .. } in &mut batch.records {
-        if let RecordKey::Memory(id) | RecordKey::Attributes(id) = record.key
-            && let Some(local) = rows.memory(id)
-        {
-            let stored = rows.record(record.key);
-            for head in &mut record.heads {
-                let mut known = stored
-                    .iter()
-                    .filter(|stored| stored.generation == record.generation)
-                    .flat_map(|stored| &stored.heads);
-                // Apply would take the present attributes for a correction of that revision.
-                if let Some(known) = known.find(|known| known.id == head.id && rows.format() >= FormatVersion::SEVENTH)
-                {
-                    head.value = known.value.clone();
-                    continue;
-                }
-                head.value.inherit_extension(&local, is_peer_later);
-                if rows.format() >= FormatVersion::SEVENTH {
-                    head.value
-                        .inherit_facts(&local, &rows.feed_state().unwrap_or_default().site);
-                }
-            }
-        }
     }
 }
 

@@ -9,9 +9,10 @@ use crate::governance::erasure::record::Name;
 use crate::governance::erasure::{Contribution, ErasedEdits, Target};
 use crate::graph::link::Link;
 use crate::graph::memory::{Evidence, Memory};
+use crate::legacy;
 use crate::query::erasure::contribution::{inherited, is_own_alias, is_own_change, without};
 use crate::query::erasure::notes::{retraction, rewordings};
-use crate::query::erasure::{derived, residue, until_format_4};
+use crate::query::erasure::{derived, residue};
 use crate::query::ownership::{Act, Source, Sources, conflict_copy};
 use crate::state::tables::typed::TenantRows;
 
@@ -79,7 +80,7 @@ impl Search<'_> {
         if self.is_textual() {
             self.by_text(rows, sources)
         } else if rows.format() < FormatVersion::FIFTH {
-            until_format_4::targets(self, rows, &sources.memory, sources.is_trashed)
+            legacy::erasure::targets(self, rows, &sources.memory, sources.is_trashed)
         } else if self.takes_original(rows, sources) {
             self.without_copied_words(rows, sources)
         } else {
@@ -247,7 +248,7 @@ impl Search<'_> {
         Vec::from_iter((!live.is_empty()).then_some(Target::Evidence(memory.id, live)))
     }
 
-    pub(in crate::query::erasure) fn edits(&self, memory: &Memory) -> ErasedEdits {
+    pub(crate) fn edits(&self, memory: &Memory) -> ErasedEdits {
         let author = |name: &Name| match name {
             Name::Author(author) => Some(Principal(author.clone())),
             _ => None,

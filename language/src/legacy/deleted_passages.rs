@@ -20,7 +20,7 @@ const UNKNOWN_STATEMENT: Fingerprint = Fingerprint(1);
 type Passage = ((usize, usize), Fingerprint);
 
 /// What is hidden of a turn. `None` if all of it is.
-pub(super) fn spans(rows: TenantRows<'_>, turn: &Turn) -> Option<Vec<(usize, usize)>> {
+pub(crate) fn spans(rows: TenantRows<'_>, turn: &Turn) -> Option<Vec<(usize, usize)>> {
     if !rows.has_flag(RemovalFlag::HasDeletedPassage(turn.id)) {
         return (!repeats_deleted(rows, turn)).then(Vec::new);
     }
@@ -73,7 +73,7 @@ fn is_wholly_hidden(rows: TenantRows<'_>, turn: TurnId) -> bool {
 }
 
 /// The passages of a turn's deleted memories. `None` if one of them cannot be found, as when its memory was in other words.
-pub(super) fn all_deleted_passages(rows: TenantRows<'_>, turn: &Turn) -> Option<Vec<Passage>> {
+pub(crate) fn all_deleted_passages(rows: TenantRows<'_>, turn: &Turn) -> Option<Vec<Passage>> {
     if is_wholly_hidden(rows, turn.id) {
         return None;
     }
@@ -108,7 +108,7 @@ fn deleted_passages(rows: TenantRows<'_>, turn: &Turn) -> Vec<Passage> {
 }
 
 /// The byte range and the statement of each memory that can be extracted from a turn.
-pub(super) fn passages(turn: &Turn) -> Vec<Passage> {
+pub(crate) fn passages(turn: &Turn) -> Vec<Passage> {
     let said_by = |role: Role| if turn.role == role { turn.text.as_str() } else { "" };
     let extraction = extract_with_lists(&ExtractInput {
         user_message: said_by(Role::User),

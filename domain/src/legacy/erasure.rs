@@ -1,16 +1,16 @@
 //! Selects memories in a cluster whose apply cannot yet take one contribution out of a memory.
 
-use super::derived;
-use super::search::Search;
-use super::select::HISTORY_MAX;
 use crate::base::format::FormatVersion;
 use crate::base::id::Principal;
 use crate::federation::RecordKey;
 use crate::governance::erasure::Target;
 use crate::graph::memory::{ChangeReason, Evidence, Memory};
+use crate::query::erasure::derived;
+use crate::query::erasure::search::Search;
+use crate::query::erasure::select::HISTORY_MAX;
 use crate::state::tables::typed::TenantRows;
 
-pub(super) fn targets(search: &Search<'_>, rows: TenantRows<'_>, memory: &Memory, is_trashed: bool) -> Vec<Target> {
+pub(crate) fn targets(search: &Search<'_>, rows: TenantRows<'_>, memory: &Memory, is_trashed: bool) -> Vec<Target> {
     if !is_trashed {
         return of_memory(search, rows, memory);
     }

@@ -11,15 +11,15 @@ const TODO: &str =
     "plain_tag: the tag 'todo' does not mark unfinished work; for that, store it with node_type 'question'";
 
 /// The categories that the tags of a write would have chosen.
-pub(super) struct FormerTags(Vec<Category>);
+pub(crate) struct FormerTags(Vec<Category>);
 
 impl FormerTags {
-    pub(super) fn among(tags: &[String]) -> Self {
+    pub(crate) fn among(tags: &[String]) -> Self {
         Self(tags.iter().filter_map(|tag| Category::from_tag(tag.trim())).collect())
     }
 
     /// One for each category that the stored memory lacks. A caller who sends a rule's own tags back gets none.
-    pub(super) fn warnings(&self, stored: &wire::Memory) -> Vec<&'static str> {
+    pub(crate) fn warnings(&self, stored: &wire::Memory) -> Vec<&'static str> {
         let attributes = crate::model::attributes(stored);
         let lacks = |category| self.0.contains(&category) && !attributes.is(category);
         let is_question = stored.kind == u32::from(Kind::Question.number());

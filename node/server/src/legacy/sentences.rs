@@ -13,10 +13,10 @@ use waggle_domain::state::command::{AttachVectors, Command, LateVector};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_recall::cache::Home;
 
-use super::{Job, Round, Scope};
 use crate::engine::Engine;
 use crate::engine::embed::passages;
 use crate::error::CallError;
+use crate::jobs::{Job, Round, Scope};
 
 /// Turns that are read, and at most embedded, for one command.
 const PAGE: usize = 16;

@@ -1,0 +1,3 @@
+//! What serves only programs that were written against an earlier release.
+
+pub(crate) mod former_tags;
