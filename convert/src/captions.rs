@@ -4,8 +4,6 @@ use anydoc::model::{Block, Document, Inline};
 
 use crate::report::Error;
 
-/// After this, the next sentence starts a paragraph with the speaker's name, so that each section has one.
-const PARAGRAPH_BYTES: usize = 500;
 const NAME_BYTES_MAX: usize = 80;
 
 struct Cue {
@@ -32,16 +30,8 @@ pub(crate) fn read(text: &str) -> Result<Document, Error> {
     take_names(&mut cues);
     let mut turns: Vec<Cue> = Vec::new();
     for cue in cues {
-        let is_full = |turn: &Cue| {
-            let limit = if turn.text.ends_with(['.', '?', '!', '。', '？', '！']) {
-                1
-            } else {
-                2
-            };
-            turn.text.len() >= limit * PARAGRAPH_BYTES
-        };
         match turns.last_mut() {
-            Some(turn) if turn.speaker == cue.speaker && !is_full(turn) => turn.text += &format!(" {}", cue.text),
+            Some(turn) if turn.speaker == cue.speaker => turn.text += &format!(" {}", cue.text),
             _ => turns.push(cue),
         }
     }

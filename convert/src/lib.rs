@@ -11,11 +11,12 @@ mod package;
 mod repair;
 mod report;
 mod styles;
+mod values;
 mod write;
 mod xml;
 
 use anydoc::Format;
-use anydoc::model::{Block, Document};
+use anydoc::model::Document;
 
 use package::Package;
 pub use report::{Error, ROWS_MAX, Report};
@@ -35,14 +36,15 @@ pub fn convert(extension: &str, bytes: &[u8]) -> Result<Converted, Error> {
     let document = match extension {
         "docx" => office(bytes, Format::Docx, repair::word::repair, &mut report)?,
         "odt" => office(bytes, Format::Odt, repair::open_document::repair, &mut report)?,
-        "pptx" => office(bytes, Format::Pptx, repair::slides::repair, &mut report)?,
+        "pptx" => repair::slides::with_headed_notes(office(bytes, Format::Pptx, repair::slides::repair, &mut report)?),
         "xlsx" => repair::sheets::read(bytes, &mut report)?,
-        "csv" => values(bytes)?,
+        "csv" => values::read(&String::from_utf8_lossy(bytes))?,
         "vtt" => captions::read(&String::from_utf8_lossy(bytes))?,
         "html" | "htm" => html::read(&String::from_utf8_lossy(bytes), &mut title, &mut report)?,
         _ => return Err(Error::Damaged("no reader takes this kind of file".to_owned())),
     };
-    let text = write::markdown(&document, &title, &mut report)?;
+    // A sheet's bold cells only tell where its headers are.
+    let text = write::markdown(&document, &title, extension != "xlsx", &mut report)?;
     Ok(Converted { text, report })
 }
 
@@ -52,21 +54,4 @@ fn office(bytes: &[u8], format: Format, repair: Repair, report: &mut Report) -> 
     let mut package = Package::open(bytes)?;
     repair(&mut package, report)?;
     package.parse(format)
-}
-
-fn values(bytes: &[u8]) -> Result<Document, Error> {
-    // Excel names the separator in a first line, which it does not show.
-    let mut rows = bytes;
-    if bytes.starts_with(b"sep=") {
-        rows = bytes.splitn(2, |byte| *byte == b'\n').nth(1).unwrap_or_default();
-    }
-    // A value can have line breaks, so lines only bound the work. The rows are counted afterwards.
-    if rows.split(|byte| *byte == b'\n').count() > 20 * ROWS_MAX {
-        return Err(Error::TooManyRows);
-    }
-    let document = anydoc::to_document(rows, Format::Csv)?;
-    match document.blocks.first() {
-        Some(Block::Table(table)) if table.grid.len() > ROWS_MAX => Err(Error::TooManyRows),
-        _ => Ok(document),
-    }
 }

@@ -1,5 +1,6 @@
 //! Writes a document as Markdown in which each part still makes sense once the server has divided it.
 
+mod header;
 mod inline;
 mod table;
 
@@ -10,7 +11,12 @@ use anydoc::model::{Block, Document, List, MarkerKind};
 use crate::report::{Error, Report, TEXT_BYTES_MAX};
 use inline::Place;
 
-pub(crate) fn markdown(document: &Document, title: &str, report: &mut Report) -> Result<String, Error> {
+pub(crate) fn markdown(
+    document: &Document,
+    title: &str,
+    marks_bold: bool,
+    report: &mut Report,
+) -> Result<String, Error> {
     let notes = document
         .notes
         .iter()
@@ -19,6 +25,7 @@ pub(crate) fn markdown(document: &Document, title: &str, report: &mut Report) ->
         notes: notes.collect(),
         numbers: BTreeMap::new(),
         waiting: Vec::new(),
+        marks_bold,
         pictures: 0,
         room: TEXT_BYTES_MAX,
     };
@@ -49,6 +56,7 @@ struct Writer<'a> {
     numbers: BTreeMap<String, usize>,
     /// The notes of the open block.
     waiting: Vec<(usize, &'a [Block])>,
+    marks_bold: bool,
     pictures: usize,
     /// The bytes that may still be written.
     room: usize,

@@ -15,7 +15,7 @@ pub(crate) fn archive(parts: &[(String, String)]) -> Vec<u8> {
 }
 
 /// Each relation is its kind and its target, which is also its ID.
-fn relations(part: &str, all: &[(&str, &str)]) -> (String, String) {
+pub(crate) fn relations(part: &str, all: &[(&str, &str)]) -> (String, String) {
     let mut xml = format!(r#"<Relationships xmlns="{SCHEMAS}/package/2006/relationships">"#);
     for (kind, target) in all {
         xml += &format!(
@@ -26,7 +26,7 @@ fn relations(part: &str, all: &[(&str, &str)]) -> (String, String) {
     (format!("{folder}_rels/{file}.rels"), xml + "</Relationships>")
 }
 
-fn part(name: &str, root: &str, content: &str) -> (String, String) {
+pub(crate) fn part(name: &str, root: &str, content: &str) -> (String, String) {
     let mut spaces =
         format!(r#"xmlns="{SCHEMAS}/spreadsheetml/2006/main" xmlns:r="{SCHEMAS}/officeDocument/2006/relationships""#);
     for (prefix, language) in [("w", "wordprocessingml"), ("p", "presentationml"), ("a", "drawingml")] {

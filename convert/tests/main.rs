@@ -1,6 +1,7 @@
 //! What each kind of file becomes. The word SECRET is in everything that an author has hidden.
 
 mod files;
+mod values;
 
 use std::fs;
 use std::path::Path;
@@ -87,7 +88,7 @@ fn slides_keep_their_numbers_and_notes() {
     ];
     let converted = read("pptx", files::slides(&all));
     let expected =
-        "## Slide 1: Results\n\nSales rose.\n\n> Speaker notes:\n\n> Thank the team.\n\n## Slide 3\n\nQuestions?\n";
+        "## Slide 1: Results\n\nSales rose.\n\n### Speaker notes\n\nThank the team.\n\n## Slide 3\n\nQuestions?\n";
     assert_eq!(converted.text, expected);
     assert_eq!(left_out(&converted), [("hidden_slide", 1), ("hidden_text", 2)]);
 }

@@ -1,6 +1,6 @@
 //! The few properties of CSS that change what a text says. Google Docs sets them by classes, and other editors on the element.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use crate::styles::{Look, Position};
 
@@ -32,6 +32,8 @@ pub(super) struct Classes {
     /// Each with the number of its last rule, because a later one wins.
     by_selector: HashMap<String, (usize, Look)>,
     rules: usize,
+    /// The classes that a more specific rule shows, or one for some screens. A reader can open such a tab, so they hide nothing.
+    shown: HashSet<String>,
 }
 
 impl Classes {
@@ -52,20 +54,52 @@ impl Classes {
                     *number = self.rules;
                 }
             }
+            if let Some((before, declarations)) = rule.rsplit_once('{')
+                && look(declarations).is_hidden == Some(false)
+            {
+                let selectors = before.rsplit(['{', ';']).next().unwrap_or_default();
+                self.note_shown(selectors, depth + opened > 1);
+            }
             depth = (depth + opened).saturating_sub(1);
+        }
+    }
+
+    fn note_shown(&mut self, selectors: &str, is_conditional: bool) {
+        let is_name = |one: char| one.is_alphanumeric() || one == '-' || one == '_';
+        for selector in selectors.split(',').map(str::trim) {
+            // Between two rules for just one class, the later one decides.
+            let is_plain = selector.strip_prefix('.').is_some_and(|name| name.chars().all(is_name));
+            let subject = selector.rsplit([' ', '>', '+', '~']).next().unwrap_or_default();
+            for class in subject.split('.').skip(1).filter(|_| is_conditional || !is_plain) {
+                self.shown
+                    .insert(class.chars().take_while(|one| is_name(*one)).collect());
+            }
         }
     }
 
     pub(super) fn look(&self, tag: &str, classes: &str) -> Look {
         let mut found = Vec::new();
         for class in classes.split_whitespace() {
-            found.extend(self.by_selector.get(&format!(".{class}")));
-            found.extend(self.by_selector.get(&format!("{tag}.{class}")));
+            for selector in [format!(".{class}"), format!("{tag}.{class}")] {
+                let Some((number, look)) = self.by_selector.get(&selector) else {
+                    continue;
+                };
+                let is_hidden = look
+                    .is_hidden
+                    .filter(|is_hidden| !is_hidden || !self.shown.contains(class));
+                found.push((
+                    number,
+                    Look {
+                        is_hidden,
+                        ..look.clone()
+                    },
+                ));
+            }
         }
-        found.sort_by_key(|(number, _)| *number);
+        found.sort_by_key(|(number, _)| **number);
         let mut look = Look::default();
         for (_, later) in found {
-            look = later.clone().over(&look);
+            look = later.over(&look);
         }
         look
     }

@@ -4,6 +4,7 @@ use anydoc::Format;
 use anydoc::model::{Block, CellSlot, Document, Inline, Style};
 use roxmltree::Node;
 
+use super::number_formats::NumberFormats;
 use crate::package::Package;
 use crate::report::{Error, ROWS_MAX, Report};
 use crate::styles::{Look, Position};
@@ -12,10 +13,14 @@ use crate::xml::{self, Element as _, Repair, escape, tags, with_content};
 const NAMESPACE: &str = r#"xmlns="http://schemas.openxmlformats.org/spreadsheetml/2006/main""#;
 /// It switches striking on or off within a cell, while anydoc has the text. Unicode reserves it for use inside a program.
 const STRIKE: char = '\u{fdd0}';
+/// Two more of that kind. One stands for a line break, and the other starts a bold cell.
+const BREAK: char = '\u{fdd1}';
+const BOLD: char = '\u{fdd2}';
 
 pub(crate) fn read(bytes: &[u8], report: &mut Report) -> Result<Document, Error> {
     let mut package = Package::open(bytes)?;
     let main = package.main_part("xl/workbook.xml")?;
+    package.repair(&package.related(&main, "styles")?, &mut NumberFormats)?;
     let styles = package.text(&package.related(&main, "styles")?)?;
     let strings = package.text(&package.related(&main, "sharedStrings")?)?;
     let styles = xml::parse(&styles)?;
@@ -59,7 +64,7 @@ pub(crate) fn read(bytes: &[u8], report: &mut Report) -> Result<Document, Error>
         let is_mark =
             |mark: &Vec<Inline>| matches!(mark.first(), Some(Inline::Text { text, .. }) if text.chars().eq([STRIKE]));
         let is_struck = is_aligned && is_mark(marks[at]);
-        *inlines = with_strikes(std::mem::take(inlines), is_struck);
+        *inlines = with_styles(std::mem::take(inlines), is_struck);
     }
     Ok(document)
 }
@@ -91,6 +96,11 @@ fn is_hidden(line: Node<'_, '_>) -> bool {
             .any(|size| size.parse() == Ok(0.0))
 }
 
+/// A formula that is filled down a column mostly gives an empty text.
+fn is_value(node: Node<'_, '_>) -> bool {
+    matches!(node.name(), "v" | "t") && node.text().is_some_and(|text| !text.trim().is_empty())
+}
+
 /// Reports what a sheet has beside its visible values. Returns the number of its visible rows.
 fn inspect(package: &Package, name: &str, part: &str, may_strike: bool, report: &mut Report) -> Result<usize, Error> {
     let text = package.text(part)?;
@@ -103,7 +113,7 @@ fn inspect(package: &Package, name: &str, part: &str, may_strike: bool, report: 
     let mut hidden = 0;
     for node in tree.descendants() {
         match node.name() {
-            "row" if !node.has_descendant("v") && !node.has_descendant("is") => {}
+            "row" if !node.descendants().any(is_value) => {}
             "row" if is_hidden(node) => hidden += 1,
             "row" => visible += 1,
             "col" if is_hidden(node) => report.leave_out("hidden_column", 1),
@@ -152,8 +162,8 @@ fn look(font: Node<'_, '_>) -> Look {
     }
 }
 
-/// By the numbers that cells refer to.
-fn cell_looks(styles: Node<'_, '_>) -> Vec<Look> {
+/// By the numbers that cells refer to, each with whether it is bold.
+fn cell_looks(styles: Node<'_, '_>) -> Vec<(Look, bool)> {
     let list = |name: &str| {
         let entries = styles.find(&[name]).into_iter().flat_map(|list| list.children());
         Vec::from_iter(entries.filter(Node::is_element))
@@ -162,17 +172,39 @@ fn cell_looks(styles: Node<'_, '_>) -> Vec<Look> {
     let mut looks = Vec::new();
     for format in list("cellXfs") {
         let font = fonts.get(format.value("fontId").parse().unwrap_or(0));
-        looks.push(font.map(|font| look(*font)).unwrap_or_default());
+        let is_bold = font.and_then(|font| font.find(&["b"])).is_some_and(|bold| bold.is_on());
+        looks.push((font.map(|font| look(*font)).unwrap_or_default(), is_bold));
     }
     looks
 }
 
 struct Cells<'a, 'input> {
-    looks: Vec<Look>,
+    looks: Vec<(Look, bool)>,
     strings: Vec<Node<'a, 'input>>,
     has_struck_number: bool,
     /// This is the second reading.
     marks_numbers: bool,
+}
+
+/// Office writes a control character as `_x000D_`, and anydoc would make a space of a line break.
+fn decoded(written: &str) -> String {
+    let mut text = String::new();
+    let mut rest = written;
+    while let Some(first) = rest.chars().next() {
+        let digits = rest
+            .strip_prefix("_x")
+            .and_then(|after| after.get(..5)?.strip_suffix('_'));
+        let code = digits.and_then(|digits| u32::from_str_radix(digits, 16).ok());
+        let escaped = code.and_then(char::from_u32);
+        rest = &rest[escaped.map_or(first.len_utf8(), |_| "_x000D_".len())..];
+        match escaped.unwrap_or(first) {
+            '\r' | '\n' => text.push(BREAK),
+            '\t' => text.push(' '),
+            STRIKE | BREAK | BOLD | '\u{fffe}' | '\u{ffff}' => {}
+            other => text.extend(Some(other).filter(|other| !other.is_control())),
+        }
+    }
+    text
 }
 
 /// A string of runs as a reader sees it.
@@ -180,7 +212,7 @@ fn shown(string: Node<'_, '_>, of_cell: &Look) -> String {
     let mut text = String::new();
     for run in string.children().filter(|run| matches!(run.name(), "t" | "r")) {
         let own = run.find(&["rPr"]).map(look).unwrap_or_default().over(of_cell);
-        let words = own.shown(&run.words()).replace(STRIKE, "");
+        let words = decoded(&own.shown(&run.words()));
         if own.is_struck == Some(true) && !words.trim().is_empty() {
             text += &format!("{STRIKE}{words}{STRIKE}");
         } else {
@@ -213,7 +245,14 @@ impl Repair for Cells<'_, '_> {
         if node.name() != "c" {
             return None;
         }
-        let look = self.looks.get(node.value("s").parse().unwrap_or(0))?;
+        let plain = (Look::default(), false);
+        let (look, is_bold) = self.looks.get(node.value("s").parse().unwrap_or(0)).unwrap_or(&plain);
+        let with_weight = |text: String| {
+            if *is_bold && !text.trim().is_empty() {
+                return format!("{BOLD}{text}");
+            }
+            text
+        };
         let value = node.find(&["v"]).and_then(|value| value.text());
         let string = match node.value("t") {
             "s" => *self.strings.get(value?.trim().parse::<usize>().ok()?)?,
@@ -225,12 +264,15 @@ impl Repair for Cells<'_, '_> {
             "str" if !self.marks_numbers => {
                 return Some(with_content(
                     node,
-                    &format!("<v {NAMESPACE}>{}</v>", escape(&look.shown(value?))),
+                    &format!(
+                        "<v {NAMESPACE}>{}</v>",
+                        escape(&with_weight(decoded(&look.shown(value?))))
+                    ),
                 ));
             }
             _ => return None,
         };
-        let text = shown(string, look);
+        let text = with_weight(shown(string, look));
         (text != string.words()).then(|| new_cell(node, &text))
     }
 }
@@ -251,22 +293,26 @@ fn texts(document: &mut Document) -> Vec<&mut Vec<Inline>> {
     all
 }
 
-fn with_strikes(inlines: Vec<Inline>, is_struck: bool) -> Vec<Inline> {
+fn with_styles(inlines: Vec<Inline>, is_struck: bool) -> Vec<Inline> {
     let mut styled = Vec::new();
     for inline in inlines {
         let Inline::Text { text, .. } = inline else {
             styled.push(inline);
             continue;
         };
-        for (at, piece) in text.split(STRIKE).enumerate() {
+        for (at, piece) in text.trim_start_matches(BOLD).split(STRIKE).enumerate() {
             let style = Style {
                 strike: is_struck || at % 2 == 1,
+                bold: text.starts_with(BOLD),
                 ..Style::PLAIN
             };
-            styled.push(Inline::Text {
-                text: piece.to_owned(),
-                style,
-            });
+            for (number, line) in piece.split(BREAK).enumerate() {
+                styled.extend((number > 0).then_some(Inline::LineBreak));
+                styled.push(Inline::Text {
+                    text: line.to_owned(),
+                    style,
+                });
+            }
         }
     }
     styled

@@ -1,10 +1,12 @@
-//! Repairs a presentation: each slide's title gets its number, and hidden slides go.
+//! Repairs a presentation: each slide's title gets its number, its shapes their order, and hidden slides go.
 
 use std::collections::HashSet;
 
+use anydoc::model::{Block, Document, Inline};
 use roxmltree::Node;
 
-use super::{HAS_DRAWING, diagrams, is_arrow};
+use super::reading_order::{self, Area};
+use super::{HAS_DRAWING, HAS_UNREAD_DATA, charts, diagrams, is_arrow};
 use crate::package::Package;
 use crate::report::{Error, Report};
 use crate::styles::{Look, Position};
@@ -27,6 +29,7 @@ pub(crate) fn repair(package: &mut Package, report: &mut Report) -> Result<(), E
     let entries = list.flat_map(|list| list.children()).filter(Node::is_element);
     let mut done = HashSet::new();
     let mut drawn = Vec::new();
+    let mut unread = Vec::new();
     for (at, entry) in entries.enumerate() {
         let relation = relations.iter().find(|relation| relation.id == entry.relation());
         let Some(part) = relation.map(|relation| &relation.part).filter(|part| package.has(part)) else {
@@ -50,6 +53,9 @@ pub(crate) fn repair(package: &mut Package, report: &mut Report) -> Result<(), E
         if !slide.is_hidden && has_drawing(tree.root()) {
             drawn.push((at + 1).to_string());
         }
+        if !slide.is_hidden && (charts::repair(package, part)? || tree.root().has_descendant("oleObj")) {
+            unread.push((at + 1).to_string());
+        }
         diagrams::repair(package, part)?;
         slide.is_notes = true;
         for relation in package.relations(part)? {
@@ -62,10 +68,58 @@ pub(crate) fn repair(package: &mut Package, report: &mut Report) -> Result<(), E
             }
         }
     }
-    if !drawn.is_empty() {
-        report.warn(format!("{HAS_DRAWING}; see slide {}", drawn.join(", ")));
+    for (warning, slides) in [(HAS_DRAWING, drawn), (HAS_UNREAD_DATA, unread)] {
+        if !slides.is_empty() {
+            report.warn(format!("{warning}; see slide {}", slides.join(", ")));
+        }
     }
     Ok(())
+}
+
+/// anydoc quotes a speaker's notes. Under a heading, each of their sections says that it was not on the slide.
+pub(crate) fn with_headed_notes(mut document: Document) -> Document {
+    for block in std::mem::take(&mut document.blocks) {
+        match block {
+            Block::BlockQuote(notes) => {
+                document
+                    .blocks
+                    .push(Block::heading(3, vec![Inline::plain("Speaker notes")]));
+                document.blocks.extend(notes);
+            }
+            other => document.blocks.push(other),
+        }
+    }
+    document
+}
+
+fn area(shape: Node<'_, '_>) -> Option<Area> {
+    let paths: [&[&str]; 3] = [&["spPr", "xfrm"], &["grpSpPr", "xfrm"], &["xfrm"]];
+    let frame = paths.into_iter().find_map(|path| shape.find(path))?;
+    let corner = frame.find(&["off"])?;
+    let extent = frame.find(&["ext"])?;
+    let left = number(corner, "x")?;
+    let top = number(corner, "y")?;
+    Some([top..top + number(extent, "cy")?, left..left + number(extent, "cx")?])
+}
+
+/// A shape that has its place from the layout comes first. One without text would only close the gaps between the others.
+fn in_reading_order<'a, 'input>(parent: Node<'a, 'input>) -> Vec<Node<'a, 'input>> {
+    let mut first = Vec::new();
+    let mut placed = Vec::new();
+    let mut last = Vec::new();
+    for shape in parent.children() {
+        match area(shape).filter(|_| SHAPES.contains(&shape.name())) {
+            Some(area) if shape.name() == "graphicFrame" || !shape.words().trim().is_empty() => {
+                placed.push((area, shape))
+            }
+            Some(_) => last.push(shape),
+            None => first.push(shape),
+        }
+    }
+    reading_order::sort(&mut placed, 0);
+    first.extend(placed.into_iter().map(|(_, shape)| shape));
+    first.extend(last);
+    first
 }
 
 /// Whether it has an arrow, or an empty shape that may ring a cell of its table.
@@ -92,9 +146,9 @@ fn placeholder<'a>(shape: Node<'a, '_>) -> &'a str {
         .map_or("", |place| place.value("type"))
 }
 
-fn new_shape(kind: &str, runs: &str) -> String {
+fn new_title(runs: &str) -> String {
     format!(
-        r#"<p:sp {NAMESPACES}><p:nvSpPr><p:nvPr><p:ph type="{kind}"/></p:nvPr></p:nvSpPr><p:txBody><a:p>{runs}</a:p></p:txBody></p:sp>"#
+        r#"<p:sp {NAMESPACES}><p:nvSpPr><p:nvPr><p:ph type="title"/></p:nvPr></p:nvSpPr><p:txBody><a:p>{runs}</a:p></p:txBody></p:sp>"#
     )
 }
 
@@ -116,13 +170,8 @@ impl Slide<'_> {
     /// People park what they do not want to show beside the slide.
     fn is_beside(&self, shape: Node<'_, '_>) -> Option<bool> {
         let (width, height) = self.size.filter(|_| !self.is_notes)?;
-        let paths: [&[&str]; 3] = [&["spPr", "xfrm"], &["grpSpPr", "xfrm"], &["xfrm"]];
-        let frame = paths.into_iter().find_map(|path| shape.find(path))?;
-        let corner = frame.find(&["off"])?;
-        let extent = frame.find(&["ext"])?;
-        let left = number(corner, "x")?;
-        let top = number(corner, "y")?;
-        Some(left >= width || top >= height || left + number(extent, "cx")? < 0 || top + number(extent, "cy")? < 0)
+        let [down, across] = area(shape)?;
+        Some(across.start >= width || down.start >= height || across.end < 0 || down.end < 0)
     }
 
     fn is_unseen(&self, shape: Node<'_, '_>) -> bool {
@@ -143,12 +192,12 @@ impl Slide<'_> {
             if notes.all(|shape| shape.words().trim().is_empty()) {
                 return String::new();
             }
-            return new_shape("body", &new_run("Speaker notes:")) + &self.content(tree);
+            return self.content(tree);
         }
         let mut title = new_run(&self.label);
         let mut separator = ": ";
         let mut others = String::new();
-        for shape in tree.children() {
+        for shape in in_reading_order(tree) {
             if !matches!(placeholder(shape), "title" | "ctrTitle") || self.is_unseen(shape) {
                 others += &self.copy(shape);
                 continue;
@@ -166,7 +215,7 @@ impl Slide<'_> {
         if !has_text && !self.has_notes {
             return others;
         }
-        new_shape("title", &title) + &others
+        new_title(&title) + &others
     }
 }
 
@@ -178,6 +227,10 @@ impl Repair for Slide<'_> {
                 self.report
                     .leave_out("hidden_text", usize::from(!node.words().trim().is_empty()));
                 Some(String::new())
+            }
+            "grpSp" => {
+                let shapes = String::from_iter(in_reading_order(node).into_iter().map(|shape| self.copy(shape)));
+                Some(with_content(node, &shapes))
             }
             "t" => {
                 let properties = node.parent()?.find(&["rPr"])?;

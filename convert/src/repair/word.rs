@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use roxmltree::Node;
 
-use super::{HAS_DRAWING, diagrams, is_arrow, page_headers};
+use super::{HAS_DRAWING, HAS_UNREAD_DATA, charts, diagrams, is_arrow, page_headers, word_lists};
 use crate::package::Package;
 use crate::report::{Error, Report};
 use crate::styles::{Look, Position, Styles};
@@ -37,7 +37,11 @@ pub(crate) fn repair(package: &mut Package, report: &mut Report) -> Result<(), E
         word.opening += &format!("<w:p {NAMESPACE}>{}</w:p>", new_run(&line));
     }
     diagrams::repair(package, &main)?;
-    package.repair(&main, &mut word)
+    if charts::repair(package, &main)? {
+        word.report.warn(HAS_UNREAD_DATA);
+    }
+    package.repair(&main, &mut word)?;
+    word_lists::repair(package, &main)
 }
 
 fn styles(text: &str) -> Result<Styles, Error> {
@@ -216,6 +220,10 @@ impl Repair for Word<'_> {
             }
             "stroke" if !node.value("endarrow").is_empty() => {
                 self.report.warn(HAS_DRAWING);
+                None
+            }
+            "OLEObject" => {
+                self.report.warn(HAS_UNREAD_DATA);
                 None
             }
             "altChunk" => {

@@ -42,9 +42,13 @@ impl Writer<'_> {
         let mut run_style = Style::PLAIN;
         for inline in inlines {
             if let Inline::Text { text, style } = inline {
-                if *style != run_style && !text.trim().is_empty() {
+                let style = Style {
+                    bold: style.bold && self.marks_bold,
+                    ..*style
+                };
+                if style != run_style && !text.trim().is_empty() {
                     written += &styled(&std::mem::take(&mut run), run_style, place);
-                    run_style = *style;
+                    run_style = style;
                 }
                 run += &text.replace(['\n', '\r'], " ");
             } else if !matches!(inline, Inline::Anchor(_)) {

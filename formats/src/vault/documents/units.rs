@@ -23,6 +23,9 @@ const FRAME_BYTES_COUNTED: usize = TEXT_BYTES_MAX / 2;
 /// A longer frame is not repeated.
 const FRAME_BYTES_MAX: usize = 2 * TEXT_BYTES_MAX;
 
+/// Nor is a longer name of a row or a speaker.
+const LEAD_BYTES_MAX: usize = 200;
+
 /// Two bits of a unit's digest say whether the unit starts or ends a block. This is the digest without them, which depends only on the
 /// text.
 pub const fn text_digest(digest: u128) -> u128 {
@@ -74,6 +77,8 @@ pub struct Unit {
     pub short: u64,
     block: usize,
     range: Range<usize>,
+    /// The unit that starts its row, or its speaker's turn.
+    opening: usize,
 }
 
 #[derive(Default)]
@@ -83,13 +88,18 @@ pub struct Units {
     pub labels: Vec<String>,
     pub headings: Vec<u64>,
     blocks: Vec<Block>,
+    /// The page is a transcript, in which each paragraph is a speaker's turn.
+    has_speakers: bool,
     /// The units by [`short_words`].
     by_short: BTreeMap<u64, Vec<usize>>,
 }
 
 impl Units {
     pub fn of(page: &Page) -> Self {
-        let mut units = Self::default();
+        let mut units = Self {
+            has_speakers: page.path.to_ascii_lowercase().ends_with(".vtt"),
+            ..Self::default()
+        };
         for (number, part) in page.parts.iter().enumerate() {
             let mut titles = vec![page.path.as_str(), page.title.as_str()];
             titles.extend(part.headings.iter().map(String::as_str));
@@ -175,12 +185,6 @@ impl Units {
         alike.any(|unit| short_text_digest(self.all[*unit].short) == short_text_digest(digest))
     }
 
-    /// Whether two units are rows of one table, or lines of one piece of code.
-    pub fn share_frame(&self, one: usize, other: usize) -> bool {
-        let block = self.all[one].block;
-        block == self.all[other].block && self.blocks[block].frame.is_some()
-    }
-
     fn add(&mut self, part: usize, mut block: Block) {
         if let Some(frame) = &mut block.frame
             && frame.before.len() + frame.after.len() > FRAME_BYTES_MAX
@@ -194,18 +198,22 @@ impl Units {
             Some(_) => line_ranges(&block.text),
             None => sentences::ranges(&block.text),
         };
-        for range in wholes.into_iter().flat_map(|whole| pieces(&block.text, whole, room)) {
-            let text = block.text.get(range.clone()).unwrap_or_default();
-            self.all.push(Unit {
-                part,
-                digest: 0,
-                short: match block.frame {
-                    Some(_) => digest_of_line(text),
-                    None => digest_of_sentence(text),
-                },
-                block: self.blocks.len(),
-                range,
-            });
+        for whole in wholes {
+            let opening = if block.frame.is_some() { self.all.len() } else { first };
+            for range in pieces(&block.text, whole, room) {
+                let text = block.text.get(range.clone()).unwrap_or_default();
+                self.all.push(Unit {
+                    part,
+                    digest: 0,
+                    short: match block.frame {
+                        Some(_) => digest_of_line(text),
+                        None => digest_of_sentence(text),
+                    },
+                    block: self.blocks.len(),
+                    range,
+                    opening,
+                });
+            }
         }
         if let Some(own) = self.all.get_mut(first..).filter(|own| !own.is_empty()) {
             own[0].short |= STARTS_BLOCK;
@@ -243,11 +251,31 @@ impl Units {
 
     /// A section's content. It starts with the label, so that equal words in two places stay two memories.
     pub fn content(&self, run: &[usize]) -> String {
-        let label = run.first().map_or("", |first| self.label(*first));
-        format!("{label}\n{}", self.render(run))
+        self.content_with_name(run, |_| false)
     }
 
-    fn render(&self, run: &[usize]) -> String {
+    /// The same, and a section that continues a row or a speaker's turn starts with that name, if the unit that has it `is_stored`.
+    pub fn content_with_name(&self, run: &[usize], is_stored: impl Fn(usize) -> bool) -> String {
+        let Some(first) = run.first().copied() else {
+            return "\n".to_owned();
+        };
+        let opening = Some(self.all[first].opening).filter(|opening| *opening != first);
+        let name = opening.and_then(|opening| self.name_in(opening).filter(|_| is_stored(opening)));
+        format!("{}\n{}", self.label(first), self.render(run, name))
+    }
+
+    /// It is a line or a sentence of its own. Joined to the next, it would keep an erasure from recognising that in the file.
+    fn name_in(&self, opening: usize) -> Option<String> {
+        let text = self.text(opening);
+        let name = match &self.blocks[self.all[opening].block].frame {
+            Some(frame) if frame.before.starts_with('|') => format!("{} | … |", text.split_once(" | ")?.0),
+            None if self.has_speakers => format!("{}: …\n", text.split_once(": ")?.0),
+            _ => return None,
+        };
+        (name.len() <= LEAD_BYTES_MAX).then_some(name)
+    }
+
+    fn render(&self, run: &[usize], mut name: Option<String>) -> String {
         let mut text = String::new();
         for own in run.chunk_by(|a, b| self.all[*a].block == self.all[*b].block) {
             let block = &self.blocks[self.all[own[0]].block];
@@ -256,6 +284,7 @@ impl Units {
             }
             let mut lines = Vec::new();
             lines.extend(block.frame.as_ref().map(|frame| frame.before.clone()));
+            lines.extend(name.take());
             // A unit that is withheld leaves a gap.
             for stretch in own.chunk_by(|a, b| a + 1 == *b) {
                 let range = self.all[stretch[0]].range.start..self.all[stretch[stretch.len() - 1]].range.end;

@@ -51,9 +51,9 @@ pub(super) fn reader(path: &str) -> Option<&'static str> {
         format!("{}, repairs 2", version.as_deref().unwrap_or("pdftotext"))
     };
     Some(match extension(path).as_str() {
-        "docx" | "odt" | "pptx" | "xlsx" | "csv" => "anydoc 0.2.4, repairs 1",
-        "html" | "htm" => "html5ever, repairs 1",
-        "vtt" => "captions 1",
+        "docx" | "odt" | "pptx" | "xlsx" | "csv" => "anydoc 0.2.4, repairs 2",
+        "html" | "htm" => "html5ever, repairs 2",
+        "vtt" => "captions 2",
         "pdf" => POPPLER.get_or_init(poppler),
         _ => return None,
     })
