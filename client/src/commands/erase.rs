@@ -319,14 +319,24 @@ pub(super) fn summary(report: &Value) -> String {
             ));
         }
     }
-    if let Some(commands) = report["peer_commands"].as_array() {
-        for peer in report["peers"].as_array().into_iter().flatten() {
-            lines.push(format!(
-                "If this tenant is shared with {}, have its operator run these, which scrub its files even if nothing matches:",
-                cell(peer)
-            ));
-            lines.extend(commands.iter().map(|command| format!("  {}", cell(command))));
-        }
+    for peer in report["peers"].as_array().into_iter().flatten() {
+        let commands = report["peer_commands"].as_array();
+        let what = if commands.is_some() {
+            "these"
+        } else {
+            "the same erasure"
+        };
+        lines.push(format!(
+            "If this tenant is shared with {}, have its operator run {what}, to scrub its files even if nothing matches{}",
+            cell(peer),
+            if commands.is_some() { ':' } else { '.' }
+        ));
+        lines.extend(
+            commands
+                .into_iter()
+                .flatten()
+                .map(|command| format!("  {}", cell(command))),
+        );
     }
     let again = if report["needs_review"] == true && report["dry_run"] == false {
         "`waggle erase --status` lists those that an erasure has rewritten or cannot judge.\n"

@@ -31,7 +31,7 @@ impl Import<'_> {
         self.add_erased_elsewhere(page, &mut matching);
         self.follow_moved_sections(page, &mut matching, report);
         self.withhold_erased(&mut matching, report);
-        matching.free().len() < units.all.len() || !self.doubtful_units(page, &matching).is_empty()
+        matching.free().len() < units.all.len() || self.may_reword_erased_text(page, &matching)
     }
 
     /// A section repeats its headings, its table's header, its page's status and its source's name, and none of those is in a unit's

@@ -6,14 +6,13 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::removal_flag::RemovalFlag;
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::section::{Presence, SectionKey, SectionRow};
+use waggle_domain::graph::section::{SectionKey, SectionRow};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::vault::documents::units::short_words;
 
-use crate::orphans::Orphans;
 use crate::stored::{Correction, StoredSection};
 
-/// An estimate of what a row or a tombstone takes in memory.
+/// An estimate of what a row takes in memory.
 const ITEM_BYTES: usize = 512;
 
 /// Everything on which the guards depend.
@@ -24,7 +23,7 @@ struct Version {
     project_keys: Vec<String>,
 }
 
-/// The rows whose text was erased or may have been, and the tombstones that no row explains.
+/// The rows whose text was erased or may have been.
 pub struct Guards {
     /// `None` before format 9, which notes no changes.
     version: Option<Version>,
@@ -34,9 +33,6 @@ pub struct Guards {
     pub(crate) doubtful_by_words: BTreeMap<u64, Vec<usize>>,
     /// The erased sections whose marks this site never got. They are doubtful too.
     pub(crate) unmarked: BTreeSet<MemoryId>,
-    pub(crate) orphans: Orphans,
-    /// The sources with a live section that an import into this tenant has stored or compared.
-    pub(crate) used_sources: BTreeSet<u64>,
 }
 
 fn version(rows: TenantRows<'_>, project_keys: &[String]) -> Option<Version> {
@@ -55,20 +51,13 @@ impl Guards {
             doubtful: Vec::new(),
             doubtful_by_words: BTreeMap::new(),
             unmarked: BTreeSet::new(),
-            orphans: Orphans::default(),
-            used_sources: BTreeSet::new(),
         };
-        let searched_at = rows.last_text_erasure();
-        let mut known = BTreeSet::new();
         for (key, row) in project_keys
             .iter()
             .flat_map(|project| rows.sections(project, None, None))
         {
-            known.insert((key.memory, key.source));
-            if row.presence == Presence::Live && !row.digests.is_empty() {
-                guards.used_sources.insert(key.source);
-            }
-            if !rows.is_guard(key, &row, searched_at) {
+            // A section that had left the trash before an erasure is none.
+            if !rows.is_guard(key, &row, Millis(0)) {
                 continue;
             }
             match StoredSection::of_row(rows, key, &row, now) {
@@ -86,7 +75,6 @@ impl Guards {
                 guards.add_doubtful(key, row);
             }
         }
-        guards.orphans = Orphans::of(rows, project_keys, &known, searched_at);
         guards
     }
 
@@ -104,7 +92,7 @@ impl Guards {
 
     /// About what they take in memory.
     pub fn bytes(&self) -> usize {
-        ITEM_BYTES * (1 + self.erased.len() + self.doubtful.len() + self.orphans.len())
+        ITEM_BYTES * (1 + self.erased.len() + self.doubtful.len())
     }
 }
 

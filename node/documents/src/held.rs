@@ -1,15 +1,16 @@
-//! Holds text for a person where the import cannot tell whether it was erased or corrected. From format 9.
+//! Makes a page wait for a person if its new text may be a rewording of erased text, or if its corrections would be lost. From format 9.
 //!
-//! A *guard* is a section whose text was erased, or may have been. A unit is *fresh* if it is free and no other stored section has it.
-//! Only fresh units are held, so an import never holds what is already stored. Held units get rows, which are guards in their turn.
+//! A *guard* is the row of erased text. A unit is *new* if no row of its page has it, apart from the rows of held text.
 
 use std::collections::BTreeSet;
 
+use waggle_domain::base::owner::person_of;
 use waggle_domain::base::removal_flag::RemovalFlag;
+use waggle_domain::base::time::Millis;
 use waggle_domain::graph::section::digests::words_in;
-use waggle_domain::graph::section::{DISTINCT_BYTES_MIN, SectionKey, page_of};
+use waggle_domain::graph::section::{DISTINCT_BYTES_MIN, SectionKey, page_of, project_digest};
+use waggle_formats::vault::documents::Page;
 use waggle_formats::vault::documents::units::short_words;
-use waggle_formats::vault::documents::{Page, is_converted};
 
 use crate::import::Import;
 use crate::matching::Matching;
@@ -26,41 +27,33 @@ pub enum Release {
 }
 
 impl Import<'_> {
-    /// Notes in the report what is held, and takes that out of the matching. The error refuses a release.
-    pub(crate) fn hold(&self, page: &Page, matching: &mut Matching<'_>, report: &mut PageReport) -> Result<(), String> {
-        let doubtful = self.doubtful_units(page, matching);
+    /// Notes in the report whether the page waits. The error refuses a release.
+    pub(crate) fn hold(&self, page: &Page, matching: &Matching<'_>, report: &mut PageReport) -> Result<(), String> {
         let lost = Vec::from_iter(self.lost_by_reader(page, matching));
-        let successor_of = self.missing_page_with_erasures(page, matching, report);
-        let keeps_page = !lost.is_empty() || successor_of.is_some();
-        if doubtful.is_empty() && !keeps_page {
+        let may_be_erased = self.may_reword_erased_text(page, matching);
+        if lost.is_empty() && !may_be_erased {
             return Ok(());
         }
-        let needs_administrator =
-            !doubtful.is_empty() || successor_of.is_some() || lost.iter().any(|stored| stored.is_guard());
+        // No administrator can import into personal memory, so its owner decides.
+        let is_personal = person_of(&self.project).is_some();
+        let needs_administrator = !is_personal && (may_be_erased || lost.iter().any(|stored| stored.is_guard()));
         if needs_administrator && self.release == Release::Writer {
             return Err("has text that may have been erased, which only an administrator can release".to_owned());
         }
-        let shown = if keeps_page { matching.free() } else { doubtful.clone() };
         let units = matching.units;
-        let parts = shown.chunk_by(|a, b| units.all[*a].part == units.all[*b].part);
+        let free = matching.free();
+        let parts = free.chunk_by(|a, b| units.all[*a].part == units.all[*b].part);
         let held = Held {
-            reason: if keeps_page {
-                HoldReason::OtherReader
-            } else {
+            reason: if lost.is_empty() {
                 HoldReason::MayBeErased
+            } else {
+                HoldReason::OtherReader
             },
             needs_administrator,
             text: Vec::from_iter(parts.map(|run| units.content(run))).join("\n\n"),
             is_released: self.release != Release::Nobody,
         };
-        if !held.is_released {
-            report.warnings.push(held.warning());
-            // The client then leaves that page where it is.
-            report.renamed_from = report.renamed_from.or(successor_of);
-            matching.withhold(&doubtful);
-            matching.held = doubtful;
-            matching.match_unchanged();
-        }
+        report.warnings.extend((!held.is_released).then(|| held.warning()));
         report.held = Some(held);
         Ok(())
     }
@@ -80,98 +73,59 @@ impl Import<'_> {
         lost.into_iter()
     }
 
-    /// A new converted page may be a missing one under another name. If another reader imported that, its digests would not show it.
-    fn missing_page_with_erasures(&self, page: &Page, matching: &Matching<'_>, report: &PageReport) -> Option<u64> {
-        let reader = page
-            .reader_digest()
-            .filter(|_| matching.has_no_memories() && report.renamed_from.is_none())?;
-        if matching.free().is_empty() {
-            return None;
+    /// Whether the page has new text, and a reason to doubt it.
+    pub(crate) fn may_reword_erased_text(&self, page: &Page, matching: &Matching<'_>) -> bool {
+        let mut known = BTreeSet::new();
+        for stored in matching
+            .stored
+            .iter()
+            .filter(|stored| stored.correction != Some(Correction::Held))
+        {
+            known.extend(stored.digests.iter().map(|digest| words_in(*digest)));
         }
-        for (key, row) in &self.guards().erased {
-            // A row of format 9 without a reader is of a file that needs none.
-            let is_other = row.reader != reader && (row.reader != 0 || row.digests.is_empty());
-            if !is_other || !self.is_own(*key) || !self.missing.contains(&key.page) {
-                continue;
-            }
-            let stored = self.stored_sections(key.source, key.page);
-            let is_markup = |stored: &StoredSection| {
-                let attributes = stored.memory.as_ref().map(|memory| memory.attributes());
-                attributes.is_some_and(|attributes| attributes.document().is_some_and(|path| !is_converted(path)))
-            };
-            if !stored.iter().any(is_markup) {
-                return Some(key.page);
-            }
+        let mut new = matching.free();
+        new.retain(|unit| !known.contains(&words_in(matching.units.all[*unit].digest)));
+        if new.is_empty() {
+            return false;
         }
-        None
+        let mut unsettled = matching.unsettled().into_iter().map(|index| &matching.stored[index]);
+        unsettled.any(|stored| self.has_lost_erased_units(stored, matching))
+            || new.iter().any(|unit| self.is_doubtful_elsewhere(page, matching, *unit))
+            || self.follows_export(matching)
     }
 
-    /// The fresh units that may be erased text, in their order.
-    pub(crate) fn doubtful_units(&self, page: &Page, matching: &Matching<'_>) -> Vec<usize> {
-        let others = matching.stored.iter().filter(|stored| !stored.is_guard());
-        let known = BTreeSet::from_iter(
-            others
-                .flat_map(|stored| &stored.digests)
-                .map(|digest| words_in(*digest)),
-        );
-        let mut fresh = BTreeSet::from_iter(matching.free());
-        fresh.retain(|unit| !known.contains(&words_in(matching.units.all[*unit].digest)));
-        if fresh.is_empty() {
-            return Vec::new();
-        }
-        let mut doubtful = self.of_orphans(page, matching, &fresh);
-        doubtful.extend(
-            fresh
-                .iter()
-                .filter(|unit| self.is_doubtful_elsewhere(page, matching, **unit)),
-        );
-        for index in matching.unsettled() {
-            let stored = &matching.stored[index];
-            let own = BTreeSet::from_iter(stored.digests.iter().flat_map(|digest| matching.alike(*digest)));
-            if stored.is_guard() && stored.correction != Some(Correction::Erased) {
-                doubtful.extend(&own & &fresh);
-            }
-            if self.has_lost_erased_units(stored, matching) {
-                doubtful.extend(&in_place_of(stored, matching, &own, &fresh) - &own);
-            }
-        }
-        doubtful.extend(self.under_doubtful_headings(matching, &fresh));
-        doubtful.into_iter().collect()
+    /// An export does not say what its removed sections said or where they stood, so any text that it lacked may be theirs.
+    fn follows_export(&self, matching: &Matching<'_>) -> bool {
+        // Only an import into this tenant writes long digests.
+        let is_compared = |stored: &StoredSection| {
+            stored.memory.is_some() && stored.row.as_ref().is_some_and(|(_, row)| !row.digests.is_empty())
+        };
+        self.is_whole_folder
+            && self.orphan_imported_at() != Millis(0)
+            && self.is_first_import()
+            && !matching.stored.iter().any(is_compared)
     }
 
-    /// A section repeats its headings. If it was erased without marks, each of them may have had the text, unless a live section has it.
-    fn under_doubtful_headings(&self, matching: &Matching<'_>, fresh: &BTreeSet<usize>) -> Vec<usize> {
-        let units = matching.units;
-        let mut suspects = BTreeSet::new();
-        for stored in &matching.stored {
-            if !self.guards().unmarked.contains(&stored.id) {
-                continue;
-            }
-            let with_words = stored.digests.iter().flat_map(|digest| matching.alike(*digest));
-            let with_heading = (0..units.all.len()).filter(|unit| units.heading(*unit) == stored.place.heading);
-            for unit in with_words.chain(with_heading) {
-                suspects.extend(outlines(units.label(unit)));
-            }
-        }
-        for stored in matching.stored.iter().filter(|stored| stored.is_live()) {
-            for outline in stored.memory.iter().flat_map(|memory| outlines(&memory.label)) {
-                suspects.remove(outline);
-            }
-        }
-        let is_doubtful = |unit: &usize| outlines(units.label(*unit)).any(|outline| suspects.contains(outline));
-        fresh.iter().copied().filter(is_doubtful).collect()
+    /// When an export last brought a tombstone that may be that of a section.
+    fn orphan_imported_at(&self) -> Millis {
+        let projects = self.project_keys.iter().map(|key| project_digest(key));
+        let times = projects.map(|project| self.rows.orphan_imported_at(project));
+        times.max().unwrap_or_default()
+    }
+
+    /// Whether no import has reached the end of the source's folder since then.
+    pub(crate) fn is_first_import(&self) -> bool {
+        let projects = self.project_keys.iter().map(|key| project_digest(key));
+        let times = projects.map(|project| self.rows.folder_compared_at(project, self.source.digest()));
+        self.has_format_9() && times.max().unwrap_or_default() <= self.orphan_imported_at()
     }
 
     /// Whether the page lacks a unit of a guard that it had at its last import, and that may have had the erased text.
-    pub(crate) fn has_lost_erased_units(&self, stored: &StoredSection, matching: &Matching<'_>) -> bool {
+    fn has_lost_erased_units(&self, stored: &StoredSection, matching: &Matching<'_>) -> bool {
         let Some((_, row)) = stored.row.as_ref().filter(|_| stored.is_guard()) else {
             return false;
         };
         let is_erased = stored.correction == Some(Correction::Erased);
-        // Format 8 did not note which units a page had lost, but it was long ago if the section has left the trash since.
-        if !is_erased && stored.is_rewritten() && row.digests.is_empty() {
-            return false;
-        }
         let mut suspects = Vec::from_iter(0..stored.digests.len());
         if is_erased && !row.digests.is_empty() && self.rows.has_flag(RemovalFlag::SectionSearched(stored.id)) {
             let mut marked = suspects.clone();
@@ -196,7 +150,7 @@ impl Import<'_> {
             .any(|index| !was_lost(index) && !matching.has_alike(stored.digests[index]))
     }
 
-    /// Whether another page holds this unit, or had it in a section that escaped an erasure.
+    /// Whether any page has this very unit as held text, or in a section that was erased without marks.
     fn is_doubtful_elsewhere(&self, page: &Page, matching: &Matching<'_>, unit: usize) -> bool {
         let units = matching.units;
         let guards = self.guards();
@@ -223,91 +177,4 @@ impl Import<'_> {
     pub(crate) fn is_own(&self, key: SectionKey) -> bool {
         key.project == self.project_digest && key.source == self.source.digest()
     }
-}
-
-/// The headings of a label down to each level: "A" and "A › B" for "a.md › A › B".
-fn outlines(label: &str) -> impl Iterator<Item = &str> {
-    let headings = label.split_once(" › ").map_or("", |(_, headings)| headings);
-    let ends = headings
-        .match_indices(" › ")
-        .map(|(end, _)| end)
-        .chain([headings.len()]);
-    ends.filter_map(|end| headings.get(..end))
-        .filter(|outline| !outline.is_empty())
-}
-
-/// The fresh units that stand where a guard stood. `own` are the units that have its words.
-fn in_place_of(
-    guard: &StoredSection,
-    matching: &Matching<'_>,
-    own: &BTreeSet<usize>,
-    fresh: &BTreeSet<usize>,
-) -> BTreeSet<usize> {
-    let units = matching.units;
-    // The rest of an erased section has been stored again, and may have grown since.
-    let mut anchors = own.clone();
-    for stored in matching.stored.iter().filter(|stored| stored.is_live()) {
-        if stored
-            .digests
-            .iter()
-            .any(|digest| matching.alike(*digest).any(|unit| own.contains(&unit)))
-        {
-            anchors.extend(stored.digests.iter().flat_map(|digest| matching.alike(*digest)));
-        }
-    }
-    // A common sentence says nothing under another heading.
-    anchors.retain(|unit| {
-        units.heading(*unit) == guard.place.heading || matching.alike(units.all[*unit].digest).count() == 1
-    });
-    if anchors.is_empty() {
-        return between_neighbours(guard, matching, fresh);
-    }
-    let old_headings = BTreeSet::from_iter(matching.stored.iter().map(|stored| stored.place.heading));
-    let mut found = BTreeSet::new();
-    for anchor in anchors {
-        let continues = |unit: &usize| {
-            let is_new = fresh.contains(unit) || matching.is_withheld(*unit);
-            match units.all[*unit].part.abs_diff(units.all[anchor].part) {
-                0 => is_new || units.share_frame(*unit, anchor),
-                // A heading may have been put in before the sentence.
-                1 => is_new && !old_headings.contains(&units.heading(*unit)),
-                _ => false,
-            }
-        };
-        found.extend((0..anchor).rev().take_while(continues));
-        found.extend((anchor + 1..units.all.len()).take_while(continues));
-    }
-    &found & fresh
-}
-
-/// For a guard of which nothing is left. Its position is only roughly comparable with later ones, so this looks one section further each way.
-fn between_neighbours(guard: &StoredSection, matching: &Matching<'_>, fresh: &BTreeSet<usize>) -> BTreeSet<usize> {
-    let units = matching.units;
-    let mut starts = Vec::new();
-    let mut before: usize = 0;
-    for slot in &matching.slots {
-        starts.push(slot.units[0]);
-        before += usize::from(
-            slot.stored
-                .is_some_and(|index| matching.stored[index].place.position < guard.place.position),
-        );
-    }
-    starts.sort_unstable();
-    let from = before.checked_sub(2).map_or(0, |index| starts[index]);
-    let to = starts.get(before + 1).copied().unwrap_or(units.all.len());
-    let old_headings = BTreeSet::from_iter(matching.stored.iter().map(|stored| stored.place.heading));
-    let settled_parts = BTreeSet::from_iter(starts.iter().map(|unit| units.all[*unit].part));
-    let has_heading = units.headings.contains(&guard.place.heading);
-    let is_in_place = |unit: &&usize| {
-        let is_near = (from..to).contains(*unit);
-        match has_heading {
-            // The heading may have moved with its text.
-            true => {
-                units.heading(**unit) == guard.place.heading
-                    && (is_near || !settled_parts.contains(&units.all[**unit].part))
-            }
-            false => is_near && !old_headings.contains(&units.heading(**unit)),
-        }
-    };
-    fresh.iter().filter(is_in_place).copied().collect()
 }

@@ -16,7 +16,6 @@ use waggle_formats::vault::documents::{Page, Source};
 use crate::guards::Guards;
 use crate::held::Release;
 use crate::matching::Matching;
-use crate::orphans::Preview;
 use crate::report::{Held, MovedSection, PagePlan, PageReport};
 use crate::stored::{Correction, StoredSection};
 use crate::takeover::{self, Takeover};
@@ -43,14 +42,14 @@ pub struct Import<'a> {
     pub modified_at: Option<Millis>,
     /// For the next page that is planned.
     pub release: Release,
+    /// The request is part of an import of the source's folder, and no upload or single file.
+    pub is_whole_folder: bool,
     /// The importer has seen that the project has nothing to take over, which saves reading all of it.
     pub skips_takeover: bool,
     /// The stored sections that an earlier page of this import has taken, and that no other page may take too.
     pub(crate) claimed: BTreeSet<MemoryId>,
     /// The sections that a note had replaced, and whose files have changed in this import.
     pub(crate) overruled: BTreeSet<MemoryId>,
-    /// Only in a source's first import after an export.
-    pub(crate) preview: Preview,
     /// These read much of the project, so they are loaded only when a page that has changed needs them.
     source_rows: OnceCell<Vec<(SectionKey, SectionRow)>>,
     departed_rows: OnceCell<BTreeMap<SectionKey, SectionRow>>,
@@ -80,7 +79,7 @@ impl<'a> Import<'a> {
             skips_takeover: false,
             claimed: BTreeSet::new(),
             overruled: BTreeSet::new(),
-            preview: Preview::default(),
+            is_whole_folder: false,
             source_rows: OnceCell::new(),
             departed_rows: OnceCell::new(),
             guards: OnceCell::new(),
@@ -168,25 +167,31 @@ impl<'a> Import<'a> {
         if !sections.free().is_empty() {
             self.add_erased_elsewhere(page, &mut sections);
             self.follow_moved_sections(page, &mut sections, &mut report);
-            if self.has_format_9() {
-                self.follow_changed_sections(page, &mut sections, &mut report);
-            }
             takeover.withhold_removed(self, page, &mut sections);
             self.withhold_erased(&mut sections, &mut report);
             // An earlier import may have stored a section around a withheld sentence. That section matches only now.
             sections.match_unchanged();
         }
 
-        // What cannot be told from erased text waits for a person.
+        // New text may be a rewording of erased text, and then the page waits for a person.
         if self.has_format_9() {
-            self.hold(page, &mut sections, &mut report)?;
+            self.hold(page, &sections, &mut report)?;
             self.guard_marked_units(&mut sections);
-            self.report_departed_guards(&sections, &mut report);
         }
         self.claimed.extend(sections.stored.iter().map(|stored| stored.id));
         if report.held.as_ref().is_some_and(Held::keeps_page) {
             report.notices.clear();
             report.arrived.clear();
+            // A deleted or corrected section may have moved to another page, which does not wait and must keep that correction.
+            for index in sections.unsettled() {
+                let stored = &sections.stored[index];
+                if let Some((key, _)) = &stored.row
+                    && self.source.is_named()
+                    && stored.has_correction_to_keep()
+                {
+                    report.departed.push(MovedSection::of(*key));
+                }
+            }
             let commands = Vec::new();
             return Ok(PagePlan { commands, report });
         }

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::{MemoryAttributes, Provenance};
@@ -241,32 +240,17 @@ impl Inventory {
     }
 }
 
-/// The pages of a source that people have changed. A section of theirs may have to follow its text to another page.
-#[derive(Debug, Default)]
-pub struct ChangedPages {
-    /// Somebody has corrected or pinned a section.
-    pub corrected: BTreeSet<u64>,
-    /// They have erased or held text. From format 9.
-    pub guarded: BTreeSet<u64>,
-}
-
-impl ChangedPages {
-    pub fn of(rows: TenantRows<'_>, source: &Source, now: Millis) -> Self {
-        let mut pages = Self::default();
-        for copy in copies(rows, source) {
-            for (key, row) in rows.sections(&copy.project_key(), Some(copy.digest()), None) {
-                let Some(stored) = StoredSection::of_row(rows, key, &row, now) else {
-                    continue;
-                };
-                if stored.has_correction_to_keep() {
-                    pages.corrected.insert(key.page);
-                } else if stored.is_erased_or_held() && rows.format() >= FormatVersion::NINTH {
-                    pages.guarded.insert(key.page);
-                }
+/// The pages of a source in which somebody has corrected or pinned a section, which may have to follow its text to another page.
+pub fn corrected_pages(rows: TenantRows<'_>, source: &Source, now: Millis) -> BTreeSet<u64> {
+    let mut pages = BTreeSet::new();
+    for copy in copies(rows, source) {
+        for (key, row) in rows.sections(&copy.project_key(), Some(copy.digest()), None) {
+            if StoredSection::of_row(rows, key, &row, now).is_some_and(|stored| stored.has_correction_to_keep()) {
+                pages.insert(key.page);
             }
         }
-        pages
     }
+    pages
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -32,7 +32,7 @@
 //! [`Import::plan`] takes four steps:
 //!
 //! 1. The file still has B's imported sentence, so B is unchanged, and keeps the colleague's edit.
-//! 2. None of the other three sentences was erased, may have been, or has come from another page.
+//! 2. None of the other three sentences was erased or has come from another page, and the page need not wait (`held.rs`).
 //! 3. Those sentences have different headings, so they make three sections.
 //! 4. The first is under A's heading, so it revises A. The other two stand where C stood, under headings that are new, so the one that
 //!    shares more words with C revises C. Neither shares any, so that is the first. The last is new.
@@ -46,8 +46,7 @@
 //! A request has only a few pages, so the client finds moves with two dry runs. In the first, each page reports the corrected sections
 //! that it would lose ([`PageReport::departed`]). The second offers those to all pages, and a page that has the text reports it
 //! ([`PageReport::arrived`]). The real import then names these sections in [`Import::moved`], and the new page adopts each memory with its ID
-//! and its correction. A section that has moved and also changed counts as new text, so its correction ends (`moves.rs`). An erased
-//! section is reported in the same way, and then known by its heading or its unchanged sentences (`trail.rs`).
+//! and its correction. A section that has moved and also changed counts as new text, so its correction ends (`moves.rs`).
 
 mod erased;
 mod guards;
@@ -57,7 +56,6 @@ mod inventory;
 mod matching;
 mod moves;
 mod names;
-mod orphans;
 mod report;
 mod stored;
 mod takeover;
@@ -67,7 +65,7 @@ mod writes;
 pub use guards::Guards;
 pub use held::Release;
 pub use import::Import;
-pub use inventory::{ChangedPages, Inventory, StoredPage, StoredSource, sources};
+pub use inventory::{Inventory, StoredPage, StoredSource, corrected_pages, sources};
 pub use names::{copies, plan_page};
 pub use report::{Held, HoldReason, MovedSection, Notice, NoticeKind, PagePlan, PageReport};
 pub use writes::{as_section, note_of_folder, note_of_last_file, removals};

@@ -28,7 +28,7 @@ pub(crate) struct Slot {
 enum Use {
     Free,
     Taken,
-    /// It was erased or is held, and is in no section.
+    /// It was erased, and is in no section.
     Withheld,
 }
 
@@ -36,7 +36,7 @@ pub(crate) struct Matching<'a> {
     pub(crate) units: &'a Units,
     pub(crate) stored: Vec<StoredSection>,
     pub(crate) slots: Vec<Slot>,
-    /// The units that wait for a person, in their order.
+    /// The units with an erasure's mark that no guard of this page has, in their order.
     pub(crate) held: Vec<usize>,
     /// The stored sections that have a slot, or need none.
     settled: BTreeSet<usize>,
@@ -117,6 +117,18 @@ impl<'a> Matching<'a> {
 
     pub(crate) fn is_withheld(&self, unit: usize) -> bool {
         self.uses[unit] == Use::Withheld
+    }
+
+    /// Whether a unit is in a memory after this import. The slots must be in the file's order.
+    pub(crate) fn is_stored(&self, unit: usize) -> bool {
+        let next = self.slots.partition_point(|slot| slot.units[0] <= unit);
+        let Some(slot) = self.slots[..next].last().filter(|slot| slot.units.contains(&unit)) else {
+            return false;
+        };
+        let stays_removed = |stored: &StoredSection| {
+            stored.memory.is_none() && (stored.is_guard() || stored.digests == self.units.digests(&slot.units))
+        };
+        !slot.stored.is_some_and(|index| stays_removed(&self.stored[index]))
     }
 
     /// The indexes of the stored sections that have no slot yet.

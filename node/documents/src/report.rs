@@ -70,9 +70,9 @@ impl MovedSection {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HoldReason {
-    /// The text is left out, and the rest of the page is imported.
+    /// Its new text may be a rewording of what somebody has erased.
     MayBeErased,
-    /// Corrections could not be found in what another converter made of the file, so the stored page stays.
+    /// Corrections could not be found in what another converter made of the file.
     OtherReader,
 }
 
@@ -97,14 +97,16 @@ pub struct Held {
 
 impl Held {
     /// Whether the import changes nothing of the page.
-    pub fn keeps_page(&self) -> bool {
-        self.reason == HoldReason::OtherReader && !self.is_released
+    pub const fn keeps_page(&self) -> bool {
+        !self.is_released
     }
 
     /// Clients of earlier releases show only this.
     pub(crate) fn warning(&self) -> String {
         let what = match self.reason {
-            HoldReason::MayBeErased => "some text is held and not stored, because it may be what somebody has erased",
+            HoldReason::MayBeErased => {
+                "the page is held and stays as it is, because its new text may be what somebody has erased. If that has moved to another file, erase it again"
+            }
             HoldReason::OtherReader => {
                 "the page is held and stays as it is, because it was converted differently before, and what was corrected or erased in it cannot be found again"
             }
@@ -114,7 +116,9 @@ impl Held {
         } else {
             "whoever may import it"
         };
-        format!("{what}; {who} can see and release it by adding `--release PAGE` to this import, from release 0.7.0 on")
+        format!(
+            "{what}; {who} can see and release the page by adding `--release PAGE` to this import. With `--strict`, an import fails while a page is held"
+        )
     }
 }
 

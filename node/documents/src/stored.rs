@@ -1,6 +1,5 @@
 //! A stored section, and what people have done to it.
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::removal_flag::RemovalFlag;
 use waggle_domain::base::time::Millis;
@@ -40,8 +39,6 @@ pub(crate) struct StoredSection {
     pub(crate) correction: Option<Correction>,
     /// The section was imported before format 8, so its place is only a guess.
     pub(crate) is_of_format_7: bool,
-    /// It had left the trash when an erasure searched for a text.
-    pub(crate) is_unsearched: bool,
 }
 
 impl StoredSection {
@@ -65,8 +62,6 @@ impl StoredSection {
             return Some(stored.with(memory, now));
         }
         let last = rows.follow(id);
-        stored.is_unsearched =
-            rows.format() >= FormatVersion::NINTH && rows.is_unsearched(last, rows.last_text_erasure());
         let is_rewritten = row.presence == Presence::RemovedAndRewritten;
         // Its heading had the erased text, and so may the one that replaces it.
         let had_erased_heading = || rows.erased_parts(last).is_some_and(|parts| parts.is_in_heading);
@@ -74,12 +69,9 @@ impl StoredSection {
             Some(Correction::Erased) => Some(Correction::Erased),
             None if had_erased_heading() => Some(Correction::Held),
             // The file has changed this text since its deletion. In a named source, that has ended the deletion.
-            _ if is_rewritten && (row.is_named || rows.memory(last).is_some()) => {
-                Some(stored.is_unsearched.then_some(Correction::Held)?)
-            }
+            _ if is_rewritten && (row.is_named || rows.memory(last).is_some()) => return None,
             _ if is_rewritten || row.presence == Presence::Withheld => Some(Correction::Deleted),
             None if last != id && rows.memory(last).is_some() => Some(Correction::Merged),
-            None if stored.is_unsearched => Some(Correction::Held),
             None if row.presence == Presence::Cleared => return None,
             None => {
                 stored.trashed_in = Some(rows.trash_entry(id)?.batch);
@@ -100,7 +92,6 @@ impl StoredSection {
             trashed_in: None,
             correction,
             is_of_format_7: false,
-            is_unsearched: false,
         }
     }
 
@@ -130,16 +121,12 @@ impl StoredSection {
     /// Whether the section must follow its text to another page: it is corrected or pinned, and its page had it at the last import. An
     /// erased section stays with its page, and the other page gets a row for it too (`trail.rs`).
     pub(crate) fn has_correction_to_keep(&self) -> bool {
-        !self.is_plain() && !self.is_rewritten() && !self.is_erased_or_held()
-    }
-
-    pub(crate) fn is_erased_or_held(&self) -> bool {
-        matches!(self.correction, Some(Correction::Erased | Correction::Held))
+        !self.is_plain() && !self.is_rewritten() && !self.is_guard()
     }
 
     /// Whether its text was erased, or may have been.
     pub(crate) fn is_guard(&self) -> bool {
-        self.is_unsearched || self.is_erased_or_held()
+        matches!(self.correction, Some(Correction::Erased | Correction::Held))
     }
 
     /// Whether the page had the section at its last import, and new text in its place counts as its revision.

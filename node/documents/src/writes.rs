@@ -116,7 +116,7 @@ fn empty_note(import: &Import<'_>) -> ChangeSections {
 }
 
 /// The ID that every site derives for a section with these short digests.
-pub(crate) fn first_id(import: &Import<'_>, page: u64, heading: u64, units: &[u64]) -> MemoryId {
+fn first_id(import: &Import<'_>, page: u64, heading: u64, units: &[u64]) -> MemoryId {
     let units = Vec::from_iter(units.iter().map(|digest| short_text_digest(*digest)));
     let name = serde_json::json!([import.project, import.source.digest(), page, heading, units]);
     derived_id(&format!("section/{name}"))
@@ -186,7 +186,6 @@ pub(crate) fn plan(
     let mut writer = Writer::new(import, page, matching, date, report);
     let positions = matching.positions();
     writer.renew_held_rows(&positions);
-    writer.settle_missing_pages();
     writer.has_date = !matching.slots.iter().all(is_same) || matching.slots.iter().any(stays_dated);
     for (slot, position) in matching.slots.iter().zip(positions) {
         let mut section = writer.section(&slot.units, position);
@@ -272,7 +271,7 @@ impl<'w, 'a> Writer<'w, 'a> {
     fn section(&self, run: &[usize], position: u64) -> Section {
         let units = self.matching.units;
         let label = units.label(run[0]).to_owned();
-        let content = units.content(run);
+        let content = units.content_with_name(run, |unit| self.matching.is_stored(unit));
         let times = [self.page.valid_from, self.page.valid_to].map(|at| at.map(|at| at.0));
         let fields = serde_json::json!([self.tags, times]).to_string();
         let place = SectionLocation {

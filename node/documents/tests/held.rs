@@ -1,4 +1,4 @@
-//! Text that an import holds because it cannot tell whether that was erased, and what keeps a correction through other digests and retention.
+//! Pages that wait because their new text may have been erased, and what keeps a correction through other digests and retention.
 
 use waggle_documents::{HoldReason, Release};
 use waggle_domain::base::format::FormatVersion;
@@ -42,7 +42,7 @@ fn text_in_the_place_of_an_erased_row_is_held_until_it_is_released() {
             ["Rao | 555", "Berg | 333", "Volkov (lead) | 777"],
         ] {
             let held = import(&mut shard, "a.md", &table(&rows));
-            assert!(held.contains(rows[2]) && !held.contains("Rao"), "{held}");
+            assert!(held.contains(rows[2]), "{held}");
             assert!(!has(&shard, "Volkov") && has(&shard, "555") && has(&shard, "Berg"));
         }
         let page = table(&["Rao | 555", "Berg | 333", "Lund | 777"]);
@@ -67,10 +67,7 @@ fn a_plain_removal_holds_nothing_then_or_later() {
         let mut shard = Shard::new("wiki");
         import(&mut shard, "a.md", &format!("{first}{PETS}"));
         shard.erase_text("Volkov");
-        assert_eq!(
-            import(&mut shard, "a.md", &format!("{second}{}", PETS.replace("Dogs", "Cats"))),
-            ""
-        );
+        assert_eq!(import(&mut shard, "a.md", &format!("{second}{PETS}")), "");
         assert_eq!(
             import(
                 &mut shard,
@@ -328,80 +325,6 @@ fn import_both(shard: &mut Shard, is_reversed: bool, a: &str, b: &str) -> String
 }
 
 #[test]
-fn an_erased_section_that_moves_to_another_page_is_held_when_it_changes() {
-    let days = "# Days\nWe have 25 days.\n";
-    let row = "# Contacts\n| Lead | Phone |\n|---|---|\n| Volkov | 111 |\n";
-    let prose = "# Night\nStay calm. Call Volkov on 111. Then wait.\n";
-    for section in [row, prose] {
-        // The old page stays, goes missing, or keeps a copy.
-        for left in [PETS.to_owned(), String::new(), format!("{section}{PETS}")] {
-            for (is_reversed, is_one_step) in [(false, false), (true, false), (false, true), (true, true)] {
-                // Nothing relates a changed copy to its original.
-                if is_one_step && left.contains("Volkov") {
-                    continue;
-                }
-                let mut shard = Shard::new("wiki");
-                import_both(&mut shard, is_reversed, &format!("{section}{PETS}"), days);
-                shard.erase_text("Volkov");
-                let moved = format!("{days}{section}");
-                if !is_one_step {
-                    assert_eq!(import_both(&mut shard, is_reversed, &left, &moved), "");
-                }
-                let held = import_both(&mut shard, is_reversed, &left, &moved.replace("111", "444"));
-                let case = format!("{section:?}, {left:?}, {is_reversed}, {is_one_step}");
-                assert!(held.contains("444") && !has(&shard, "Volkov"), "{case}");
-                assert_eq!(import_both(&mut shard, is_reversed, &left, days), "", "{case}");
-            }
-        }
-    }
-}
-
-#[test]
-fn an_erased_section_that_moves_under_another_heading_is_known_by_its_other_sentences() {
-    let days = "# Days\nWe have 25 days.\n";
-    let text = "Call Volkov on 111. The spare key is in the grey box behind the gate.\n";
-    // The old page drops the heading, keeps it, or goes missing.
-    for left in [PETS.to_owned(), format!("# Night\nStay calm.\n{PETS}"), String::new()] {
-        for (is_reversed, is_by_text) in [(false, false), (true, false), (false, true), (true, true)] {
-            let mut shard = Shard::new("wiki");
-            import_both(
-                &mut shard,
-                is_reversed,
-                &format!("# Night\nStay calm. {text}{PETS}"),
-                days,
-            );
-            if is_by_text {
-                shard.erase_text("Volkov");
-            } else {
-                shard.erase(&shard.with("Volkov"));
-            }
-            let moved = format!("{days}# Alarm\n{}", text.replace("111", "444"));
-            let held = import_both(&mut shard, is_reversed, &left, &moved);
-            let case = format!("{left:?}, {is_reversed}, {is_by_text}");
-            assert!(
-                held.contains("444") && !has(&shard, "Volkov") && has(&shard, "25 days"),
-                "{case}"
-            );
-        }
-    }
-}
-
-#[test]
-fn an_erased_row_that_is_copied_alone_is_held_when_it_changes() {
-    let mut shard = Shard::new("wiki");
-    let first = table(&["Volkov | 111", "Rao | 222"]);
-    let second = |rows: &str| format!("# Cover\n| Lead | Phone |\n|---|---|\n| Berg | 333 |\n{rows}");
-    import_both(&mut shard, false, &first, &second(""));
-    shard.erase_text("Volkov");
-    assert_eq!(
-        import_both(&mut shard, false, &first, &second("| Volkov | 111 |\n")),
-        ""
-    );
-    assert!(import_both(&mut shard, false, &first, &second("| Volkov | 444 |\n")).contains("444"));
-    assert!(!has(&shard, "Volkov") && has(&shard, "Berg"));
-}
-
-#[test]
 fn a_heading_that_was_plainly_removed_holds_nothing_in_a_later_page() {
     let days = "# Days\nWe have 25 days.\n";
     for left in [PETS, ""] {
@@ -416,29 +339,57 @@ fn a_heading_that_was_plainly_removed_holds_nothing_in_a_later_page() {
 }
 
 #[test]
-fn a_guard_holds_when_its_page_returns_and_when_its_section_moves_back() {
+fn a_waiting_page_stays_whole_while_other_pages_go_on() {
     let days = "# Days\nWe have 25 days.\n";
-    let (old, new) = (table(&["Volkov | 111"]), table(&["Volkov | 444"]));
-    let moved = format!("{days}{}", old.replace(PETS, ""));
-    let unrelated = format!("{days}# Contacts\nAsk the desk.\n");
-    for (a, b, then_b) in [("", &unrelated, unrelated.as_str()), (PETS, &moved, days)] {
-        let mut shard = Shard::new("wiki");
-        import_both(&mut shard, false, &old, days);
-        shard.erase_text("Volkov");
-        import_both(&mut shard, false, a, b);
-        assert!(import_both(&mut shard, false, &new, then_b).contains("444"), "{b}");
-        assert!(!has(&shard, "Volkov"));
+    let page = format!("# Night\nStay calm. Call Volkov on 111.\n{PETS}# Keys\nThe keys are at the desk.\n");
+    // The erased sentence changes or goes, another section changes, and a third goes.
+    for sentence in ["Call Volkov on 444.", ""] {
+        for is_reversed in [false, true] {
+            let mut shard = Shard::new("wiki");
+            import_both(&mut shard, is_reversed, &page, days);
+            shard.erase_text("Volkov");
+            let changed = format!("# Night\nStay calm. {sentence}\n{}", PETS.replace("Dogs", "Cats"));
+            let longer = days.replace("25", "28");
+            assert!(import_both(&mut shard, is_reversed, &changed, &longer).contains("Cats"));
+            assert!(has(&shard, "Dogs") && has(&shard, "keys are") && has(&shard, "28 days"));
+            assert!(!has(&shard, "Volkov") && !has(&shard, "Cats"));
+
+            shard.release = Release::Administrator;
+            shard.import(&[("a.md", &changed), ("b.md", &longer)]);
+            shard.release = Release::Nobody;
+            assert!(has(&shard, "Cats") && !has(&shard, "keys are"));
+            assert_eq!(import_both(&mut shard, is_reversed, &changed, &longer), "");
+        }
     }
 }
 
 #[test]
-fn a_missing_page_that_dropped_a_section_earlier_still_offers_its_guard() {
+fn an_erased_sentence_stays_out_of_another_page_word_for_word() {
     let days = "# Days\nWe have 25 days.\n";
-    let page = table(&["Volkov | 111"]);
+    let night = "# Night\nAt night, call Volkov on his private number.\n";
+    for left in [PETS, ""] {
+        let mut shard = Shard::new("wiki");
+        import_both(&mut shard, false, &format!("{night}{PETS}"), days);
+        shard.erase_text("Volkov");
+        assert_eq!(import_both(&mut shard, false, left, &format!("{days}{night}")), "");
+        assert!(!has(&shard, "Volkov") && has(&shard, "25 days"));
+    }
+}
+
+#[test]
+fn a_deleted_section_stays_out_when_it_leaves_a_waiting_page() {
+    let days = "# Days\nWe have 25 days.\n";
+    let keys = "# Keys\nThe spare key is in the grey box behind the gate.\n";
     let mut shard = Shard::new("wiki");
-    import_both(&mut shard, false, &format!("{page}# Old\nIt is gone.\n"), days);
-    import_both(&mut shard, false, &page, days);
+    import_both(
+        &mut shard,
+        false,
+        &format!("# Night\nCall Volkov on 111.\n{keys}{PETS}"),
+        days,
+    );
     shard.erase_text("Volkov");
-    let moved = format!("{days}{}", table(&["Volkov | 444"]).replace(PETS, ""));
-    assert!(import_both(&mut shard, false, "", &moved).contains("444"));
+    shard.delete(&shard.with("grey box"));
+    let changed = format!("# Night\nCall Volkov on 444.\n{PETS}");
+    assert!(import_both(&mut shard, false, &changed, &format!("{days}{keys}")).contains("444"));
+    assert!(!has(&shard, "grey box") && !has(&shard, "Volkov"));
 }

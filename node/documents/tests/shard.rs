@@ -232,9 +232,7 @@ impl Shard {
         import.missing.clone_from(missing);
         import.moved = moved;
         import.release = self.release;
-        if import.needs_preview(self.is_whole_folder) {
-            import.preview(pages);
-        }
+        import.is_whole_folder = self.is_whole_folder;
         pages.iter().map(|page| import.plan(page).unwrap()).collect()
     }
 

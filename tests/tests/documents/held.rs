@@ -34,17 +34,53 @@ async fn only_an_administrator_releases_what_may_be_erased_and_is_shown_it_first
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_release_shows_what_an_erased_section_holds_in_the_page_that_it_moves_to() -> Result<()> {
+async fn an_erasure_names_the_file_and_a_strict_import_fails_while_its_page_waits() -> Result<()> {
     let office = Office::start().await?;
     office.write("wiki/a.md", "# Night\nCall Quist.\n# Day\nAsk the desk.\n")?;
     office.write("wiki/b.md", "# Pets\nDogs are welcome.\n")?;
     office.import("wiki").await?;
-    office.erase("--stdin", "Quist").await?;
-    office.write("wiki/a.md", "# Day\nAsk the desk.\n")?;
-    office.write("wiki/b.md", "# Pets\nDogs are welcome.\n# Night\nCall Lund.\n")?;
-    let (code, _, shown) = attempt(office.waggle(&office.ben, &format!("{IMPORT} --release-all --yes wiki"))?).await?;
-    assert!(code == 0 && shown.contains("Call Lund."), "{shown}");
-    assert!(office.everything().await?.contains("Lund"));
+    let erased = office
+        .ben
+        .call("POST /api/admin/erasures", json!({"text": "Quist"}))
+        .await?;
+    let files = erased["files"].to_string();
+    assert!(
+        files.contains("a.md") && files.contains("wiki") && !files.contains("b.md"),
+        "{erased}"
+    );
+
+    office.write("wiki/a.md", "# Night\nCall Lund.\n# Day\nAsk the porter.\n")?;
+    office.write("wiki/b.md", "# Pets\nCats are welcome.\n")?;
+    for (options, expected) in [("wiki", 0), ("--strict wiki", 8)] {
+        let (code, report, _) = attempt(office.waggle(&office.cara, &format!("{IMPORT} {options}"))?).await?;
+        assert_eq!((code, &report["held_pages"][0]["path"]), (expected, &json!("a.md")));
+    }
+    assert_eq!(office.texts().await?, ["Ask the desk.", "Cats are welcome."]);
+    office
+        .import_as(&office.ben, "--release a.md --yes --strict wiki")
+        .await?;
+    assert_eq!(
+        office.texts().await?,
+        ["Ask the porter.", "Call Lund.", "Cats are welcome."]
+    );
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_erasure_only_counts_the_pages_of_a_project_that_its_caller_cannot_read() -> Result<()> {
+    let office = Office::start().await?;
+    office.write("wiki/dismissals.md", "Call Quist.\n")?;
+    office.import("wiki").await?;
+    office
+        .ben
+        .set_members(json!({"name": "handbook", "members": ["Cara"], "confirm": true}))
+        .await?;
+    let erased = office
+        .ben
+        .call("POST /api/admin/erasures", json!({"text": "Quist"}))
+        .await?;
+    assert_eq!(erased["unreadable_files"], 1, "{erased}");
+    assert!(!erased.to_string().contains("dismissals"), "{erased}");
     Ok(())
 }
 

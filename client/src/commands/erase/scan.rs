@@ -6,11 +6,14 @@ use anyhow::Result;
 use serde_json::{Value, json};
 
 use crate::client::Client;
+use crate::connect::hooks::quoted;
 use crate::failure::{self, Failure};
-use crate::output::{OutputArgs, cell, print_error, table};
+use crate::output::{OutputArgs, cell, escape, print_error, table};
 
 /// Of each list. A list that cannot be fetched again is worth its length.
 const SHOWN_MAX: usize = 1_000;
+/// The erasure of a project takes every page.
+const FILES_SHOWN_MAX: usize = 50;
 const COUNTS: [&str; 5] = ["memories", "evidence", "turns", "links", "sessions"];
 
 pub(super) fn own(
@@ -62,7 +65,11 @@ pub(super) fn scan(client: &Client, path: &str, mut body: Value, report: &mut Va
             report["residue"][kind] = json!(sum);
         }
         add_lists(report, &page);
-        add_sources(report, &page);
+        add_distinct(report, &page, "sources");
+        add_distinct(report, &page, "files");
+        if let Some(count) = page["unreadable_files"].as_u64() {
+            report["unreadable_files"] = json!(count + report["unreadable_files"].as_u64().unwrap_or(0));
+        }
         if page["other_authors"].is_array() {
             report["other_authors"] = page["other_authors"].take();
         }
@@ -79,21 +86,50 @@ pub(super) fn scan(client: &Client, path: &str, mut body: Value, report: &mut Va
     }
 }
 
-fn add_sources(report: &mut Value, page: &Value) {
-    let mut all = report["sources"].as_array().cloned().unwrap_or_default();
-    for source in page["sources"].as_array().into_iter().flatten() {
-        if !all.contains(source) {
-            all.push(source.clone());
+fn add_distinct(report: &mut Value, page: &Value, name: &str) {
+    let mut all = report[name].as_array().cloned().unwrap_or_default();
+    for item in page[name].as_array().into_iter().flatten() {
+        if !all.contains(item) {
+            all.push(item.clone());
         }
     }
     if !all.is_empty() {
-        report["sources"] = json!(all);
+        report[name] = json!(all);
     }
+}
+
+/// The files that still have the erased text, each with the import that releases its page.
+fn files_to_clean(report: &Value) -> String {
+    let mut text = String::new();
+    if let Some(files) = report["files"].as_array() {
+        text += "These files still have the erased text. Remove it there. If a file then has new text too, its page is held until you \
+                 release it:\n";
+        for file in files.iter().take(FILES_SHOWN_MAX) {
+            let [project, path] = ["project", "path"].map(|name| quoted(&cell(&file[name])));
+            let source = file["source"]
+                .as_str()
+                .map(|name| format!(" --source {}", quoted(&escape(name))));
+            let source = source.unwrap_or_default();
+            text += &format!("  waggle import --documents --project {project}{source} --release {path} FOLDER\n");
+        }
+        if files.len() > FILES_SHOWN_MAX {
+            text += &format!("  and {} more, which --json lists\n", files.len() - FILES_SHOWN_MAX);
+        }
+    }
+    if let Some(count) = report["unreadable_files"].as_u64() {
+        text += &format!(
+            "Files with the erased text in projects that you cannot read: {count}. Their next import names them.\n"
+        );
+    }
+    text
 }
 
 /// For a command that fails halfway, because a second run cannot list what is already gone.
 pub(super) fn print_lists(report: &Value) {
-    if report["removed"].is_array() || report["review"].is_array() {
+    if ["removed", "review", "files"]
+        .iter()
+        .any(|name| report[name].is_array())
+    {
         print_error(&format!("So far:\n{}{}", findings(report), left_to_do(report)));
     }
 }
@@ -131,6 +167,7 @@ pub(super) fn findings(report: &Value) -> String {
             None => "Nothing matched. Check the spelling.\n",
         };
     }
+    text += &files_to_clean(report);
     if let Some(sources) = report["sources"].as_array() {
         text += "These sources of documents belong to their projects, and stay without that person's name and edits:\n";
         let rows = sources

@@ -139,14 +139,11 @@ impl TenantRows<'_> {
         section.is_some_and(|section| self.sharing(peer).of_project(&section.scope.project).receive)
     }
 
-    /// A row as another tenant needs it, which has neither this one's trash nor the times of its erasures.
-    pub(crate) fn section_record(&self, key: SectionKey, mut row: SectionRow, searched_at: Millis) -> SectionRecord {
+    /// A row as another tenant needs it, which lacks this one's trash and flags.
+    pub(crate) fn section_record(&self, key: SectionKey, row: SectionRow) -> SectionRecord {
         let last = self.follow(key.memory);
         let is_gone = row.presence != Presence::Live;
         let is_deleted = is_gone && self.has_flag(RemovalFlag::Deleted(last));
-        if is_gone && !is_deleted && self.is_unsearched(last, searched_at) {
-            row.presence = Presence::Held;
-        }
         // Format 8 cannot list its marks. Without them, all of an erased section stays out.
         SectionRecord {
             key,

@@ -128,16 +128,13 @@ pub fn section_pages<E>(rows: TenantRows<'_>, send: &mut dyn FnMut(RestorePage) 
         page: u64::from_be_bytes([byte; 8]),
         memory: MemoryId::from_bytes([byte; 16]),
     });
-    let searched_at = rows.last_text_erasure();
     let mut next = Some(first);
     while let Some(from) = next.take() {
         let mut found = rows.sections_between(from, last, SECTIONS + 1);
         if found.len() > SECTIONS {
             next = found.pop().map(|(key, _)| key);
         }
-        let records = found
-            .into_iter()
-            .map(|(key, row)| rows.section_record(key, row, searched_at));
+        let records = found.into_iter().map(|(key, row)| rows.section_record(key, row));
         let contents = Vec::from_iter(records.map(|record| Difference::Section(Box::new(record))));
         if !contents.is_empty() {
             send(page(rows, contents, None))?;

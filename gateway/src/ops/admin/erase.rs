@@ -65,6 +65,14 @@ output! {
         source?: String,
     }
 
+    /// A page that loses a section. Its file still has the erased text.
+    pub(crate) struct FileToClean {
+        project: String,
+        /// Absent for an import without a source's name.
+        source?: String,
+        path: String,
+    }
+
     /// What one call selected.
     pub(crate) struct ErasedPage {
         tenant_id: String,
@@ -82,6 +90,9 @@ output! {
         removed?: Vec<String>,
         /// The sources of documents that stay without their erased importer's name.
         sources?: Vec<KeptSource>,
+        files?: Vec<FileToClean>,
+        /// The number of further such pages, in projects that the caller cannot read.
+        unreadable_files?: u64,
         /// The other credentials of the author's person, which are erased too.
         other_authors?: Vec<String>,
         /// Null at the end of the scan.
@@ -227,6 +238,12 @@ pub(crate) async fn erase(cx: &Context<'_>, tenant: &TenantId, mut request: wire
             project: kept.project,
             source: kept.name,
         })),
+        files: Vec::from_iter(reply.documents.into_iter().map(|page| FileToClean {
+            project: page.project,
+            source: page.source,
+            path: page.path,
+        })),
+        unreadable_files: reply.unreadable_documents,
         other_authors,
         next: Some(reply.next_cursor).filter(|next| !next.is_empty()),
     }))

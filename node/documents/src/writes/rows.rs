@@ -9,7 +9,6 @@ use waggle_formats::vault::documents::derived_id;
 
 use super::{Section, Writer};
 use crate::held::Release;
-use crate::report::HoldReason;
 use crate::stored::{Correction, StoredSection, removal_by_person};
 
 impl Writer<'_, '_> {
@@ -132,33 +131,8 @@ impl Writer<'_, '_> {
         found
     }
 
-    /// After a release, the missing pages of which only erased rows are left hold no further pages of this reader.
-    pub(super) fn settle_missing_pages(&mut self) {
-        let reader = self.page.reader_digest().filter(|_| self.import.has_format_9());
-        let was_kept = self
-            .report
-            .held
-            .as_ref()
-            .is_some_and(|held| held.reason == HoldReason::OtherReader);
-        let Some(reader) = reader.filter(|_| was_kept && self.import.release == Release::Administrator) else {
-            return;
-        };
-        for (key, row) in self.import.guards().erased.clone() {
-            let is_taken = self.matching.stored.iter().any(|stored| stored.id == key.memory);
-            if is_taken || row.reader == reader || !self.import.is_own(key) || !self.import.missing.contains(&key.page)
-            {
-                continue;
-            }
-            let sections = self.import.stored_sections(key.source, key.page);
-            let is_converted = row.reader != 0 || row.digests.is_empty();
-            if is_converted && sections.iter().all(|stored| stored.memory.is_none()) {
-                self.next.rows.push((key, Some(SectionRow { reader, ..row })));
-                self.close_if_full();
-            }
-        }
-    }
-
-    /// Gives the held text its rows. Only a release ends an earlier one for good. `positions` are those of the slots.
+    /// Gives rows to the erased sentences that have come from other pages. Only a release ends an earlier one for good.
+    /// `positions` are those of the slots.
     pub(super) fn renew_held_rows(&mut self, positions: &[u64]) {
         if !self.import.has_format_9() {
             return;

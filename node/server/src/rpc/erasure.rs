@@ -1,6 +1,7 @@
 //! ErasureService: erasing on request, the state of erasures, retention, the trash and a tenant's restore.
 
 mod erase;
+mod pages;
 mod project_names;
 mod restore_tenant;
 mod retention;

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use waggle_documents::{Import, MovedSection, PagePlan, Release, copies, note_of_folder, note_of_last_file, plan_page};
 use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::owner::person_of;
 use waggle_domain::base::scope::namespace_of;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::policy::Policies;
@@ -95,6 +96,7 @@ async fn plan(
             let mut imports = Vec::new();
             for source in &sources {
                 let mut import = Import::new(rows, source, &author, now);
+                import.is_whole_folder = request.is_whole_folder;
                 if source.is_named() {
                     import.missing = request.missing.iter().copied().collect();
                     import.moved = request.moved.iter().map(departure_of).collect::<Result<_, _>>()?;
@@ -113,14 +115,7 @@ async fn plan(
                     .filter(|_| request.is_whole_folder)
                     .filter_map(note_of_folder),
             );
-            let needs_preview = |import: &Import<'_>| import.needs_preview(request.is_whole_folder);
-            if !request.only_screens && imports.iter().any(needs_preview) {
-                let files = request.files.iter().filter(|file| !is_draft(&file.path, &file.text));
-                let pages = Vec::from_iter(files.flat_map(|file| read(engine, &policies, &namespace, file, now)));
-                for import in &mut imports {
-                    import.preview(&pages);
-                }
-            }
+            let is_owner = person_of(&source.project_key()).is_some();
             let deadline = Instant::now() + STEP_TIME;
             let mut planned = Vec::new();
             for file in &request.files {
@@ -148,7 +143,7 @@ async fn plan(
                 }
                 let page = read(engine, &policies, &namespace, file, now);
                 for import in &mut imports {
-                    import.release = match (file.release, request.is_administrator) {
+                    import.release = match (file.release, request.is_administrator || is_owner) {
                         (false, _) => Release::Nobody,
                         (true, false) => Release::Writer,
                         (true, true) => Release::Administrator,

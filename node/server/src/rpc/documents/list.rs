@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use waggle_documents::{ChangedPages, Inventory, sources};
+use waggle_documents::{Inventory, corrected_pages, sources};
 use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::section::SectionLocation;
@@ -28,12 +28,11 @@ pub(in crate::rpc) async fn handle(
     // Only a caller who reads the project is told of any page.
     if lists_all && source.is_named() && !source.folder.is_empty() && !reply.pages.is_empty() {
         // Once the tenant has anything private, the caller's view lacks the trash, where a removed page keeps its corrections.
-        let changed = call
+        let corrected = call
             .with_access(ReadAccess::WholeTenant)
-            .read(move |engine, rows| Ok(ChangedPages::of(rows, &source, engine.now(rows))))
+            .read(move |engine, rows| Ok(corrected_pages(rows, &source, engine.now(rows))))
             .await?;
-        reply.corrected.extend(&changed.corrected | &changed.guarded);
-        reply.only_guarded.extend(&changed.guarded - &changed.corrected);
+        reply.corrected.extend(corrected);
     }
     Ok(reply)
 }

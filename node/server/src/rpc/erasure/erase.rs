@@ -22,6 +22,7 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{DocumentSource, EraseReply, EraseRequest, ErasureStatusReply};
 
 use super::command;
+use super::pages::touched_pages;
 use super::project_names::{self, ProjectNames};
 use super::selection::{self, Selection};
 use crate::call::{Call, ReadAccess};
@@ -77,12 +78,14 @@ pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<Erase
     }
     let mut cursor = Cursor::parse(&request.cursor).ok_or_else(bad_cursor)?;
     let (mut reply, mut has_removed) = (EraseReply::default(), false);
+    let mut pages = BTreeSet::new();
     loop {
         let (scanning, reader) = (Arc::clone(&selection), caller.clone());
-        let (found, kept, next) = call
+        let (found, kept, touched, next) = call
             .read(move |_, rows| {
                 let (mut found, next) = scan(&scanning, rows, cursor, keyed, deadline)?;
                 let kept = kept_sections(rows, &reader, &found.targets);
+                let touched = touched_pages(rows, &reader, &found.targets);
                 // Who erases their own conversation is told only of what they can read.
                 let view = if request.own {
                     Some(reader.rights.unprivileged_view(rows))
@@ -98,22 +101,21 @@ pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<Erase
                     found.review.retain(|id| project_of(id).is_some_and(may_read));
                     found.removed.retain(|id| project_of(id).is_some_and(may_read));
                 }
-                Ok((found, kept, next))
+                Ok((found, kept, touched, next))
             })
             .await?;
         let mut targets = found.targets;
         count(&mut reply, &targets, &kept);
+        for page in touched.into_iter().filter(|page| pages.insert(page.clone())) {
+            page.add_to(&mut reply);
+        }
         reply.review.extend(found.review.iter().map(|id| id.bytes().to_vec()));
         reply.removed.extend(found.removed.iter().map(|id| id.bytes().to_vec()));
         reply
             .review
             .retain(|id| !found.removed.iter().any(|gone| gone.bytes() == id.as_slice()));
         if call.engine.require_format(FormatVersion::THIRD).is_err() {
-            // Their evidence stays too, so that they count as residue and are found again after the upgrade.
-            let merged: Vec<MemoryId> = targets.iter().filter_map(merged_memory).collect();
-            targets.retain(
-                |target| !matches!(target, Target::Merges(id, _) | Target::Evidence(id, _) if merged.contains(id)),
-            );
+            crate::legacy::erasure::spare_merges(&mut targets);
         } else if let Some(id) = selection.memory() {
             // It was deleted before, and now must not be brought back.
             if !targets.contains(&Target::Memory(id)) {
@@ -134,7 +136,10 @@ pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<Erase
             has_removed = true;
         }
         match next {
-            Some(next) if Instant::now() < deadline && reply.review.len() + reply.removed.len() < LISTED_ENOUGH => {
+            Some(next)
+                if Instant::now() < deadline
+                    && reply.review.len() + reply.removed.len() + pages.len() < LISTED_ENOUGH =>
+            {
                 cursor = next
             }
             Some(next) => {
@@ -201,13 +206,6 @@ fn scan(
         }
         Ok((found, next))
     })
-}
-
-const fn merged_memory(target: &Target) -> Option<MemoryId> {
-    match target {
-        Target::Merges(id, _) => Some(*id),
-        _ => None,
-    }
 }
 
 /// Looks at the rows of the tenant after `place`, until the deadline. Turns of named sessions or projects are found by their keys.
