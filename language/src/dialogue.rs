@@ -91,6 +91,13 @@ pub fn repairs(lower: &str) -> bool {
     REPAIRS.iter().any(|cue| lower.contains(cue))
 }
 
+/// Whether a message is one plain question, and so tells nothing of its writer.
+#[doc(hidden)]
+pub fn only_asks(text: &str) -> bool {
+    let text = text.trim();
+    text.ends_with(['?', '？']) && !text.contains(['.', '!', ',', '。'])
+}
+
 /// Whether a prompt asks for information. "Can you …?" asks for work.
 pub fn is_question(prompt: &str) -> bool {
     let lower = prompt.to_lowercase();

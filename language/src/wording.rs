@@ -56,6 +56,31 @@ impl Wording {
         let shared = self.shared(original);
         self.terms == original.terms || (shared >= SHARED_MIN && 4 * shared >= 3 * original.terms.len())
     }
+
+    /// Whether this sentence repeats `original` and lacks none of its terms. With one term less, it may be about somebody else.
+    #[doc(hidden)]
+    pub fn repeats_all_of(&self, original: &Self) -> bool {
+        self.repeats(original) && original.terms.is_subset(&self.terms)
+    }
+
+    /// Whether this sentence repeats `original`, and either has it word for word or differs in at most one word of four. Small words
+    /// count here, because they are what tells a request from a statement on its subject.
+    #[doc(hidden)]
+    pub fn is_copy_of(&self, original: &Self) -> bool {
+        if !self.repeats(original) {
+            return false;
+        }
+        if self
+            .words
+            .windows(original.words.len())
+            .any(|run| run == original.words)
+        {
+            return true;
+        }
+        let own = BTreeSet::from_iter(&self.words);
+        let others = BTreeSet::from_iter(&original.words);
+        4 * own.intersection(&others).count() >= 3 * own.len().max(others.len())
+    }
 }
 
 /// Each run of digits, whatever separates its thousands or decimals.
@@ -79,6 +104,26 @@ mod tests {
         let price = Wording::of("It costs 1,250 euros.");
         assert!(!Wording::of("It costs 1.250 euros.").changes_a_number_of(&price));
         assert!(Wording::of("It costs 1,520 euros.").changes_a_number_of(&price));
+    }
+
+    #[test]
+    fn a_statement_on_the_subject_of_a_request_is_no_copy_of_it() {
+        let request = Wording::of("Forget the kiln room code.");
+        for (sentence, is_copy) in [
+            ("Please forget the kiln room code, and thanks for asking.", true),
+            ("Forget that kiln room code!", true),
+            ("The kiln room code is on the board in the office now.", false),
+        ] {
+            assert_eq!(Wording::of(sentence).is_copy_of(&request), is_copy, "{sentence}");
+        }
+    }
+
+    #[test]
+    fn a_statement_about_somebody_else_lacks_a_term() {
+        let original = Wording::of("Ines glazes the large bowls on Fridays.");
+        let other = Wording::of("Karl glazes the large bowls on Fridays.");
+        assert!(other.repeats(&original) && !other.repeats_all_of(&original));
+        assert!(Wording::of("On Fridays, Ines glazes all large bowls.").repeats_all_of(&original));
     }
 
     #[test]

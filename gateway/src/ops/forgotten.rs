@@ -130,7 +130,7 @@ pub(super) async fn report(cx: &Context<'_>, forgotten: &wire::Forgotten, is_cor
         kept.extend(forgotten.kept_turns.iter().map(|turn| lines.turn(turn)));
         add_list(
             &mut report,
-            "These came from the same words or message, and stay unless you delete them:",
+            "These came from the same words or exchange, and stay. Delete those that also say what is to be forgotten:",
             kept,
         );
 

@@ -7,8 +7,7 @@ use crate::response::ListOf;
 
 /// The tolerated clock skew.
 const AHEAD_MAX: i64 = 5 * 60 * Millis::SECOND;
-/// Only a node of release 0.6.0 deletes an exchange.
-const NOT_KEPT: &str = "not_kept: it repeats what you have just deleted, so it went to the trash with that. If it is about \
+const NOT_KEPT: &str = "not_kept: it resembles what you have just deleted or stored privately, so nobody can read it. If it is about \
                         something else, repeat this call to store it";
 const WORDS_HIDDEN: &str =
     "words_hidden: it repeats what you have just deleted or stored privately, so those words are hidden";
@@ -103,8 +102,8 @@ impl Operation for ObserveConversation {
         warnings.extend(stored.has_hidden_words.then(|| WORDS_HIDDEN.to_owned()));
         if let Some(first) = stored.transcript_ids.first().filter(|_| stored.may_be_request) {
             warnings.push(format!(
-                "may_repeat_deleted: it is stored, but resembles what you have just deleted. If it says what was to be forgotten, \
-                 call delete_node on {}. Otherwise do nothing",
+                "may_repeat_deleted: it is stored, but resembles what you have just deleted or stored privately. If it gives that \
+                 away, call delete_node on {}. Otherwise do nothing",
                 Handle::of(first)
             ));
         }

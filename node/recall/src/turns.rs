@@ -5,8 +5,10 @@ mod exchange;
 
 use std::ops::Range;
 
-use waggle_domain::base::id::TurnId;
+use waggle_domain::base::id::{PairId, Principal, TurnId};
+use waggle_domain::base::scope::Scope;
 use waggle_domain::graph::transcript::Turn;
+use waggle_domain::state::command::NewTurn;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::deleted::without_deleted;
 
@@ -26,7 +28,25 @@ pub fn blanked(rows: TenantRows<'_>, mut turn: Turn) -> Turn {
     turn
 }
 
-/// The same, with those of these ranges that have no blanks. A part of a sentence could say the opposite of the whole.
+/// The text of a turn that waits for approval, as readers would get it.
+#[doc(hidden)]
+pub fn held_text(rows: TenantRows<'_>, scope: &Scope, held: &NewTurn) -> String {
+    let turn = Turn {
+        id: held.id,
+        pair: PairId::from_bytes(held.id.bytes()),
+        scope: scope.clone(),
+        role: held.role,
+        turn_index: 0,
+        text: held.text.clone(),
+        observed_at: held.observed_at,
+        recorded_at: held.observed_at,
+        author: Principal(String::new()),
+        memories: Vec::new(),
+    };
+    blanked(rows, turn).text
+}
+
+/// The same as [`read`], with those of these ranges that have no blanks. A part of a sentence could say the opposite of the whole.
 pub(crate) fn read_parts(
     rows: TenantRows<'_>,
     id: TurnId,

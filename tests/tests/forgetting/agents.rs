@@ -241,3 +241,44 @@ async fn a_colleagues_exchange_waits_for_approval() -> Result<()> {
     assert!(!left.contains("crates") && !left.contains("rail"), "{left}");
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_later_statement_on_the_same_subject_stays() -> Result<()> {
+    let office = Office::start().await?;
+    let token = note(&office.cara, "ops", "The Grafana admin token is glsa-4417-zebra").await?;
+    let request = "Forget the Grafana admin token";
+    forget_as_asked(&office.cara, &token, request).await?;
+    chat(&office.cara, "ops", request, "I have forgotten glsa-4417-zebra.").await?;
+    chat(
+        &office.cara,
+        "ops",
+        "The Grafana admin token is in the team vault now",
+        "Good.",
+    )
+    .await?;
+    let left = everything(&office.ben, "ops").await?;
+    assert!(left.contains("team vault") && !left.contains("glsa-4417"), "{left}");
+    office.dev.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_quote_the_next_similar_chat_is_kept_only_when_it_is_repeated() -> Result<()> {
+    for has_approvals in [false, true] {
+        let office = Office::start().await?;
+        let salary = note(&office.cara, "ops", "Dana's salary rises to 71,000 euros in March").await?;
+        forget(&office.cara, &salary).await?;
+        if has_approvals {
+            office.policy("[approvals]\nhold = true\n").await?;
+        }
+        let said = "Please drop what I said about Dana's salary rising in March";
+        let first = chat(&office.cara, "ops", said, "Dana's salary is forgotten.").await?;
+        assert!(first.contains("not_kept"), "{first}");
+        assert!(!everything(&office.ben, "ops").await?.contains("salary"));
+        let approvals = office.cara.get("/api/approvals").await?;
+        assert!(!approvals.to_string().contains("salary"), "{approvals}");
+        let second = chat(&office.cara, "ops", said, "Dana's salary is forgotten.").await?;
+        assert!(!second.contains("not_kept"), "{second}");
+        office.dev.stop()?;
+    }
+    Ok(())
+}

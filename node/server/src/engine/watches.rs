@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use waggle_domain::base::id::{MemoryId, TenantId};
+use waggle_domain::base::id::{MemoryId, RequestId, TenantId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::state::forget::Watches;
 
@@ -32,7 +32,28 @@ pub(crate) struct Watch {
     /// Empty if the call gave none.
     pub(crate) quote: Arc<str>,
     pub(crate) has_found_request: bool,
+    pub(crate) next_chat: NextChat,
     pub(crate) whole_exchanges: WholeExchanges,
+}
+
+/// A watch without a quote may refuse one chat, and only the next.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) enum NextChat {
+    Awaited,
+    /// With the call that brought it.
+    Refused(Option<RequestId>),
+    Past,
+}
+
+impl NextChat {
+    /// For a new watch with this quote.
+    pub(crate) fn of(quote: &str) -> Self {
+        if quote.trim().is_empty() {
+            Self::Awaited
+        } else {
+            Self::Past
+        }
+    }
 }
 
 /// The fingerprints of the exchanges that a quote has hidden whole, by which their retries are known.
@@ -104,6 +125,9 @@ impl RecentWatches {
             .and_then(|own| own.iter_mut().find(|kept| kept.is(watch)))
         {
             kept.has_found_request |= watch.has_found_request;
+            if kept.next_chat == NextChat::Awaited {
+                kept.next_chat = watch.next_chat.clone();
+            }
             let (own, found) = (&mut kept.whole_exchanges, watch.whole_exchanges);
             own.exact = own.exact.or(found.exact);
             own.near = own.near.or(found.near);
@@ -150,6 +174,7 @@ mod tests {
             statements: Arc::new([(MemoryId::from_bytes([1; 16]), "It is due.".to_owned())]),
             quote: "Forget it.".into(),
             has_found_request: false,
+            next_chat: NextChat::Past,
             whole_exchanges: WholeExchanges::default(),
         }
     }

@@ -138,6 +138,24 @@ fn read(rows: TenantRows<'_>, request: &ApprovalsRequest) -> ApprovalsReply {
     }
 }
 
+/// The words of a held conversation may have been forgotten or made private, and an approver reads no more than any other reader.
+fn without_hidden_words(rows: TenantRows<'_>, command: &Command) -> Command {
+    let mut command = command.clone();
+    let (scope, held) = match &mut command {
+        Command::Remember(remember) => (&remember.scope, Vec::from_iter(&mut remember.turns)),
+        Command::RememberLinked(linked) => (&linked.remember.scope, Vec::from_iter(&mut linked.remember.turns)),
+        Command::StoreMessages(store) => (
+            &store.scope,
+            Vec::from_iter(store.messages.iter_mut().map(|new| &mut new.turn)),
+        ),
+        _ => return command,
+    };
+    for turn in held {
+        turn.text = waggle_recall::turns::held_text(rows, scope, turn);
+    }
+    command
+}
+
 fn preview(rows: TenantRows<'_>, id: u64, command: &Command, mut bytes_left: usize) -> Preview {
     let mut preview = Preview {
         id,
@@ -151,7 +169,7 @@ fn preview(rows: TenantRows<'_>, id: u64, command: &Command, mut bytes_left: usi
     let deleted = deleted
         .iter()
         .filter_map(|id| Some(("delete", rows.resolved(*id)?.content)));
-    for (name, value) in deleted.chain(contents(command)) {
+    for (name, value) in deleted.chain(contents(&without_hidden_words(rows, command))) {
         let mut line = format!("{name}: {value}");
         if line.len() > bytes_left {
             line.truncate((0..=bytes_left).rfind(|at| line.is_char_boundary(*at)).unwrap_or(0));

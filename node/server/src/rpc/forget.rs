@@ -26,7 +26,7 @@ use waggle_recall::turns;
 
 use super::lines;
 use crate::call::{Call, ReadAccess};
-use crate::engine::watches::{Watch, WholeExchanges};
+use crate::engine::watches::{NextChat, Watch, WholeExchanges};
 use crate::error::CallError;
 use crate::guards::access::WriteAccess;
 pub(super) use arrivals::{Screened, after_chat, after_episode, before_chat, before_episodes, is_watched};
@@ -148,6 +148,7 @@ async fn watch_for(
         statements: watched.into(),
         quote: quote.into(),
         has_found_request: false,
+        next_chat: NextChat::of(quote),
         whole_exchanges: WholeExchanges::default(),
     })
 }
@@ -190,9 +191,7 @@ pub(super) async fn handle(call: &Call, named: Vec<MemoryId>, reason: Reason) ->
         plan.add_memory(memory.id);
         plan.hide_repetitions(call, memory).await?;
         let stored_at = plan.note_own_evidence(call, memory).await?;
-        if matches!(reason, Reason::WrongOrOutdated) {
-            plan.hide_where_stored(call, memory, &stored_at).await?;
-        }
+        plan.hide_where_stored(call, memory, &stored_at).await?;
     }
     let mut watch = None;
     if let Reason::AskedToForget(quote) = &reason {
@@ -250,13 +249,14 @@ pub(super) async fn handle(call: &Call, named: Vec<MemoryId>, reason: Reason) ->
         let kept = plan.kept.iter().filter_map(|id| rows.memory(*id));
         let kept_turns = plan.kept_turns.iter().filter_map(|id| turns::read(rows, *id));
         let kept_turns = kept_turns.filter(|turn| access.require(&turn.scope.project).is_ok());
+        let finder = PassageFinder::new(&texts.join(" "));
         let forgotten = Forgotten {
             batch,
             memories: count(plan.command.memories.len()),
             turns: count(plan.command.turns.len()),
             blanked_turns: count(plan.blanked_turns()),
             kept: kept.filter(|memory| may_delete(&access, memory)).map(view).collect(),
-            kept_turns: kept_turns.map(turn_view).collect(),
+            kept_turns: kept_turns.map(|turn| turn_view(turn, &finder)).collect(),
             reopened: reopened.map(view).collect(),
             texts,
         };
@@ -329,13 +329,13 @@ fn replaced_by(rows: TenantRows<'_>, deleted: &[MemoryId]) -> Vec<MemoryId> {
     replaced
 }
 
-fn turn_view(turn: Turn) -> wire::TurnHit {
+fn turn_view(turn: Turn, finder: &PassageFinder) -> wire::TurnHit {
     wire::TurnHit {
         turn_id: turn.id.bytes().to_vec(),
         scope: Some(wire::scope(&turn.scope)),
         turn_index: turn.turn_index,
         role: u32::from(turn.role.number()),
-        text: excerpt(&turn.text),
+        text: finder.excerpt(turn.text.trim(), EXCERPT_BYTES),
         observed_at: turn.observed_at.0,
         author: turn.author.0,
         ..Default::default()

@@ -136,7 +136,16 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
         memories,
         links,
     };
-    let written = call.propose(Command::Remember(Box::new(command))).await?;
+    let written = match call.propose(Command::Remember(Box::new(command))).await {
+        // An approver would see only hidden words, so the caller must learn that the exchange is not kept.
+        Err(error) if screened.is_refused && error.is_pending_approval() => {
+            return Ok(ObserveReply {
+                is_forgotten: true,
+                ..ObserveReply::default()
+            });
+        }
+        written => written?,
+    };
     let Outcome::Remembered(remembered) = written.outcome else {
         return Err(CallError::halted("observe", &"the outcome is of another command"));
     };
@@ -147,6 +156,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
     let mut reply = answer(&call, *remembered).await?;
     reply.has_hidden_words = !screened.hidden.is_empty();
     reply.may_be_request = screened.may_be_request;
+    reply.is_forgotten = screened.is_refused;
     if over_limit {
         reply.extraction_errors.push("extraction_limit".to_owned());
     }

@@ -19,7 +19,7 @@ use super::plan::{Plan, statements_of};
 use super::rules::{Exchange, Message, Rules, Timing};
 use super::{RECENT, owner, stores_spans};
 use crate::call::{Call, ReadAccess};
-use crate::engine::watches::{Watch, WholeExchanges};
+use crate::engine::watches::{NextChat, Watch, WholeExchanges};
 use crate::error::CallError;
 use crate::guards::access::WriteAccess;
 use crate::rpc::prompt_links::{SKEW_MAX, period_of};
@@ -34,6 +34,8 @@ const UNANSWERED_MAX: i64 = 30 * 60 * Millis::SECOND;
 pub(in crate::rpc) struct Screened {
     pub(in crate::rpc) hidden: Vec<(TurnId, Range<usize>)>,
     pub(in crate::rpc) may_be_request: bool,
+    /// It is taken for a request that was not quoted, and all of it is hidden.
+    pub(in crate::rpc) is_refused: bool,
     /// The watches that it was compared with.
     watches: Vec<Watch>,
 }
@@ -60,7 +62,11 @@ pub(in crate::rpc) async fn before_chat(
     let watches = watches_in(call, around_now(call)).await?;
     // The turns of a retry were stored under other IDs, and compared then.
     if !watches.is_empty() && call.first_outcome().await?.is_some() {
-        return Ok(Screened::default());
+        let refused = NextChat::Refused(call.request_id().cloned());
+        return Ok(Screened {
+            is_refused: watches.iter().any(|watch| watch.next_chat == refused),
+            ..Screened::default()
+        });
     }
     let exchange = Exchange {
         project: project.to_owned(),
@@ -105,6 +111,7 @@ pub(in crate::rpc) async fn after_chat(
     }
     screened.hidden.extend(late.hidden);
     screened.may_be_request |= late.may_be_request;
+    screened.is_refused |= late.is_refused;
     Ok(())
 }
 
@@ -222,8 +229,16 @@ async fn compare(
     for rules in &mut all {
         rules.hide_in(call, &mut plan, exchange, timing).await;
     }
-    for rules in all.iter().filter(|_| timing == Timing::Chat) {
-        screened.may_be_request = screened.may_be_request || rules.may_be_request(call, &plan, exchange).await;
+    if timing == Timing::Chat {
+        // Each watch judges before any refuses, so that undoing one deletion does not show the request for another.
+        let mut similar = Vec::new();
+        for rules in &all {
+            similar.push(rules.may_be_request(call, &plan, exchange).await);
+        }
+        for (rules, is_similar) in all.iter_mut().zip(&similar) {
+            screened.is_refused |= rules.refuse_next_chat(call, &mut plan, exchange, *is_similar);
+        }
+        screened.may_be_request = similar.contains(&true) && !screened.is_refused;
     }
     screened.hidden = plan.own_words().to_vec();
     for rules in &all {
@@ -298,6 +313,8 @@ fn from_rows(rows: TenantRows<'_>, owner: u64, stored: &forget::Watch) -> Option
         statements: watched.into(),
         quote: "".into(),
         has_found_request: false,
+        // No row tells whether a chat was refused already, so every repeat would be refused too.
+        next_chat: NextChat::Past,
         whole_exchanges: WholeExchanges::default(),
     })
 }

@@ -62,8 +62,7 @@ impl Sentence {
 pub(super) struct Match {
     pub(super) range: Range<usize>,
     pub(super) likeness: f32,
-    /// The most words that it has in common with one statement, and the position of that statement.
-    pub(super) shared: usize,
+    /// The position of the statement with which it has most words in common.
     pub(super) statement: usize,
 }
 
@@ -99,13 +98,19 @@ impl Statements {
         }
     }
 
-    /// The sentences of a text that repeat a statement, each with the position of that statement.
-    pub(super) fn repeated_in(&self, text: &str) -> Vec<(Range<usize>, usize)> {
+    /// The sentences of a text that repeat a statement, each with the position of that statement. In the exchange that the
+    /// statements came from, three quarters of the words suffice. Elsewhere a sentence needs all of them.
+    pub(super) fn repeated_in(&self, text: &str, is_source: bool) -> Vec<(Range<usize>, usize)> {
+        let repeats = if is_source {
+            Wording::repeats
+        } else {
+            Wording::repeats_all_of
+        };
         let mut found = Vec::new();
         for range in sentences(text) {
             let sentence = Wording::of(&text[range.clone()]);
             for (position, statement) in self.0.iter().enumerate() {
-                if sentence.repeats(&statement.wording) {
+                if repeats(&sentence, &statement.wording) {
                     found.push((range.clone(), position));
                 }
             }
@@ -146,7 +151,6 @@ impl Statements {
             found.push(Match {
                 range,
                 likeness,
-                shared,
                 statement: statement.unwrap_or_default(),
             });
         }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use waggle_domain::base::id::{MemoryId, TurnId};
 use waggle_domain::base::kind::{Kind, Role};
+use waggle_domain::base::owner::is_end_user;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::permissions::Right;
 use waggle_domain::graph::hidden::{HiddenSpan, HiddenSpans};
@@ -28,7 +29,7 @@ use crate::guards::access::WriteAccess;
 /// The likeness from which a sentence says what a statement says. Beside a sentence that is known to say it, another is more often a
 /// further fact on the same subject, and needs the second value.
 pub(super) const LIKENESS_MIN: f32 = 0.55;
-pub(super) const FURTHER_MIN: f32 = 0.75;
+const FURTHER_MIN: f32 = 0.75;
 /// The replies that are compared for one memory.
 const REPLIES_MAX: usize = 2_000;
 /// After this, one call compares only words, so that a slow model cannot stop a deletion.
@@ -47,8 +48,10 @@ pub(super) struct Plan {
     own_words: Vec<(TurnId, Range<usize>)>,
     /// Memories that rest on deleted or hidden words, and stay.
     pub(super) kept: Vec<MemoryId>,
-    /// The rest of an exchange where the trash is off, and the caller's messages of which only a part is hidden as evidence.
+    /// The rest of an exchange where the trash is off, and both sides of each of the caller's exchanges that lose words.
     pub(super) kept_turns: Vec<TurnId>,
+    /// The turns of the exchanges in which the caller stored what it deletes.
+    sources: Vec<TurnId>,
     /// On the monotonic clock.
     began: Duration,
 }
@@ -58,9 +61,34 @@ fn evidence_of(rows: TenantRows<'_>, memory: &Memory) -> Vec<Evidence> {
     numbered.into_iter().map(|(_, evidence)| evidence).collect()
 }
 
-/// A name or a question asserts nothing.
-const fn asserts(memory: &Memory) -> bool {
-    !matches!(memory.kind, Kind::Entity | Kind::Question)
+/// Apply hides no words for a name or a question.
+const fn is_bare(memory: &Memory) -> bool {
+    matches!(memory.kind, Kind::Entity | Kind::Question)
+}
+
+/// Those assert nothing, except for an end user, whose profile quotes "I'm pregnant, is sushi safe?".
+fn asserts(memory: &Memory) -> bool {
+    !is_bare(memory) || is_end_user(&memory.scope.project_key())
+}
+
+/// The passages that a name or a question was taken from.
+fn bare_sources(rows: TenantRows<'_>, memory: &Memory) -> Vec<HiddenSpans> {
+    let mut hidden = Vec::new();
+    for source in evidence_of(rows, memory)
+        .into_iter()
+        .filter_map(|evidence| evidence.turn)
+    {
+        if let Some((_, body)) = rows.turn_without_body(source.turn).filter(|_| is_bare(memory)) {
+            let mut spans = HiddenSpans::new(source.turn, u32::try_from(body.original_size).unwrap_or(u32::MAX));
+            spans.add(HiddenSpan {
+                start: source.start,
+                end: source.end,
+                memory: Some(memory.id),
+            });
+            hidden.push(spans);
+        }
+    }
+    hidden
 }
 
 /// Its present wording, and those of its evidence, which an edit leaves as they were.
@@ -123,6 +151,7 @@ impl Plan {
             own_words: Vec::new(),
             kept: Vec::new(),
             kept_turns: Vec::new(),
+            sources: Vec::new(),
             began: call.engine.clock.monotonic(),
         }
     }
@@ -146,6 +175,10 @@ impl Plan {
 
     pub(super) fn own_words(&self) -> &[(TurnId, Range<usize>)] {
         &self.own_words
+    }
+
+    pub(super) fn is_source(&self, turn: TurnId) -> bool {
+        self.sources.contains(&turn)
     }
 
     pub(super) fn hides(&self, turn: TurnId, range: &Range<usize>) -> bool {
@@ -180,8 +213,14 @@ impl Plan {
         }
         let own = memory.clone();
         let all = call.with_access(ReadAccess::WholeTenant);
-        let found = all.read(move |_, rows| Ok((statements_of(rows, &own), replies_of(rows, &own))));
-        let (statements, replies) = match found.await {
+        let found = all.read(move |_, rows| {
+            Ok((
+                statements_of(rows, &own),
+                replies_of(rows, &own),
+                bare_sources(rows, &own),
+            ))
+        });
+        let (statements, replies, sources) = match found.await {
             Ok(found) => found,
             Err(error) if error.is_transient() => return Err(error),
             Err(error) => {
@@ -189,6 +228,7 @@ impl Plan {
                 return Ok(());
             }
         };
+        self.command.hidden.extend(sources);
         for reply in &replies {
             // Beside its own evidence, a reply has other facts on the same subject.
             let floor = if reply.memories.contains(&memory.id) {
@@ -225,10 +265,6 @@ impl Plan {
                 Some(source) if asserts(memory) => {
                     self.own_words
                         .push((source.turn, source.start as usize..source.end as usize));
-                    // A search shows a memory with its whole message, so the agent may have meant another sentence of that.
-                    if !self.kept_turns.contains(&source.turn) {
-                        self.kept_turns.push(source.turn);
-                    }
                 }
                 Some(_) => {}
                 None => stored_at.push(evidence.observed_at),
@@ -237,7 +273,7 @@ impl Plan {
         Ok(stored_at)
     }
 
-    /// Rule 1: hides a wrong note's words in the exchange in which the caller stored it, so that the wrong value does not revive.
+    /// Rule 1: hides a note's words in the exchange in which the caller stored it.
     pub(super) async fn hide_where_stored(
         &mut self,
         call: &Call,
@@ -251,7 +287,7 @@ impl Plan {
         statements.add(&memory.content, 1);
         let start = &memory.content[..memory.content.floor_char_boundary(SEARCHED_BYTES_MAX)];
         let mut candidates = own_exchanges(call, vec![start.to_owned()]).await?;
-        let repeats = |message: &Message| !statements.repeated_in(&message.text).is_empty();
+        let repeats = |message: &Message| !statements.repeated_in(&message.text, true).is_empty();
         candidates.retain(|recorded| recorded.exchange.messages.iter().any(repeats));
         for at in stored_at {
             // A later exchange with nearly the same words is the user's correction.
@@ -263,7 +299,8 @@ impl Plan {
                 .filter(could_store)
                 .min_by_key(|recorded| (recorded.at.0 - at.0).abs());
             for message in nearest.iter().flat_map(|recorded| &recorded.exchange.messages) {
-                for (range, _) in statements.repeated_in(&message.text) {
+                self.sources.push(message.id);
+                for (range, _) in statements.repeated_in(&message.text, true) {
                     self.hide_own(message, range, Some(memory.id));
                 }
             }
@@ -290,6 +327,7 @@ impl Plan {
             };
             plan.add_exchanges(rows, &named, &may_go);
             plan.add_derived(rows, &may_go);
+            plan.list_what_stays(rows);
             Ok(plan)
         });
         *self = completed.await?;
@@ -306,6 +344,19 @@ impl Plan {
             };
             if !list.contains(&turn.id) {
                 list.push(turn.id);
+            }
+        }
+    }
+
+    /// Where one sentence is hidden, another may say the same in other words. Only the agent can judge that, so it is shown the rest.
+    fn list_what_stays(&mut self, rows: TenantRows<'_>) {
+        let blanked = BTreeSet::from_iter(self.own_words.iter().map(|(turn, _)| *turn));
+        for turn in blanked.into_iter().rev().filter_map(|id| rows.turn_row(id)) {
+            for side in exchange(rows, &turn) {
+                let is_listed = self.kept_turns.contains(&side.id) || self.command.turns.contains(&side.id);
+                if side.role != Role::Tool && !is_listed {
+                    self.kept_turns.push(side.id);
+                }
             }
         }
     }

@@ -9,7 +9,7 @@ use super::recorded::own_exchanges;
 use super::rules::{Rules, Timing};
 use super::{RECENT, owner, search_texts, stores_spans};
 use crate::call::{Call, ReadAccess};
-use crate::engine::watches::{Watch, WholeExchanges};
+use crate::engine::watches::{NextChat, Watch, WholeExchanges};
 use crate::error::CallError;
 use crate::guards::access::WriteAccess;
 
@@ -61,6 +61,7 @@ pub(in crate::rpc) async fn after_note(
         statements: watched.into(),
         quote: request.unwrap_or_default().into(),
         has_found_request: false,
+        next_chat: NextChat::of(request.unwrap_or_default()),
         whole_exchanges: WholeExchanges::default(),
     });
     // First, because the exchange that asked may arrive during the search.

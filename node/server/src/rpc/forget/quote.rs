@@ -27,10 +27,10 @@ impl Quote {
         self.0[0].terms.len() >= DISTINCT_TERMS_MIN
     }
 
-    /// Whether a message repeats the quote's longest sentence.
+    /// Whether a message has a copy of the quote's longest sentence.
     pub(super) fn is_in(&self, message: &str) -> bool {
-        let repeats = |range: Range<usize>| Wording::of(&message[range]).repeats(&self.0[0]);
-        sentences(message).into_iter().any(repeats)
+        let is_copy = |range: Range<usize>| Wording::of(&message[range]).is_copy_of(&self.0[0]);
+        sentences(message).into_iter().any(is_copy)
     }
 
     /// Whether a message has a sentence with just the terms of that one.

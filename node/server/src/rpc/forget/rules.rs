@@ -12,15 +12,13 @@ use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
 
 use super::compare::Statements;
-use super::plan::{FURTHER_MIN, LIKENESS_MIN, Plan};
+use super::plan::{LIKENESS_MIN, Plan};
 use super::quote::Quote;
 use crate::call::Call;
-use crate::engine::watches::Watch;
+use crate::engine::watches::{NextChat, Watch};
 
 /// From this likeness, the agent is asked whether a chat's exchange is the request.
 const WARNING_MIN: f32 = 0.5;
-/// A private note's spans are permanent, and a chat's exchange may be any of the next ten minutes. One shared word is too little there.
-const CHAT_SHARED_MIN: usize = 2;
 
 /// One turn, which need not be stored yet. Its text is whole, because a deletion that hides a part of it may be undone.
 pub(in crate::rpc) struct Message {
@@ -120,10 +118,18 @@ impl Rules {
     }
 
     pub(super) async fn hide_in(&mut self, call: &Call, plan: &mut Plan, exchange: &Exchange, timing: Timing) {
-        // Rule 2.
+        // Rule 3.
+        let is_request = timing != Timing::Earlier && self.hide_request(plan, exchange, timing);
+
+        // Rules 1 and 2.
+        let is_source = if self.is_private() {
+            is_request || matches!(timing, Timing::Recent | Timing::Episode)
+        } else {
+            exchange.messages.iter().any(|message| plan.is_source(message.id))
+        };
         let mut does_user_repeat = false;
         for message in &exchange.messages {
-            for (range, statement) in self.statements.repeated_in(&message.text) {
+            for (range, statement) in self.statements.repeated_in(&message.text, is_source) {
                 does_user_repeat |= message.role == Role::User;
                 plan.hide_own(message, range, self.item_of(statement));
             }
@@ -131,17 +137,10 @@ impl Rules {
             tokio::task::yield_now().await;
         }
 
-        // Rule 3.
-        let is_request = timing != Timing::Earlier && self.hide_request(plan, exchange, timing);
-
-        // Rule 4, and what stands in for a missing quote.
-        let lacks_quote = self.quote.is_none();
-        if !self.is_private() {
-            if does_user_repeat || is_request || (lacks_quote && timing == Timing::Episode) {
-                self.hide_alike(call, plan, exchange).await;
-            }
-        } else if lacks_quote && !self.watch.has_found_request {
-            self.hide_nearest_of_user(call, plan, exchange, timing).await;
+        // Rule 4, and rule 5 for hooks, which cannot ask the agent.
+        let is_asked_to_forget = !self.is_private() && (does_user_repeat || is_request);
+        if is_asked_to_forget || (self.quote.is_none() && timing == Timing::Episode) {
+            self.hide_alike(call, plan, exchange).await;
         }
     }
 
@@ -191,6 +190,10 @@ impl Rules {
 
     async fn hide_alike(&self, call: &Call, plan: &mut Plan, exchange: &Exchange) {
         for message in &exchange.messages {
+            // An agent often stores its own finding privately, and the answer that reports the finding must stay.
+            if self.is_private() && message.role != Role::User {
+                continue;
+            }
             for found in self.statements.matches(call, &message.text, plan.has_time(call)).await {
                 if found.likeness >= LIKENESS_MIN {
                     plan.hide_own(message, found.range, self.item_of(found.statement));
@@ -199,28 +202,35 @@ impl Rules {
         }
     }
 
-    /// Without a quote, the user's sentence that is most like a private note stands for the request.
-    async fn hide_nearest_of_user(&mut self, call: &Call, plan: &mut Plan, exchange: &Exchange, timing: Timing) {
-        // The exchange that asked is usually still to come, so an earlier one must say nearly the same.
-        let floor = if timing == Timing::Recent {
-            FURTHER_MIN
-        } else {
-            LIKENESS_MIN
+    /// Rule 5: without a quote, the next chat is taken for the request if it is similar. Returns whether this exchange is.
+    pub(super) fn refuse_next_chat(
+        &mut self,
+        call: &Call,
+        plan: &mut Plan,
+        exchange: &Exchange,
+        is_similar: bool,
+    ) -> bool {
+        let is_refused = match &self.watch.next_chat {
+            NextChat::Awaited => is_similar,
+            // A retry of a call that stored nothing is no repeat by the agent.
+            NextChat::Refused(id) => id.is_some() && id.as_ref() == call.request_id(),
+            NextChat::Past => false,
         };
-        let shared_min = if timing == Timing::Chat { CHAT_SHARED_MIN } else { 1 };
-        for message in exchange.of_user() {
-            let found = self.statements.matches(call, &message.text, plan.has_time(call)).await;
-            let nearest = found.into_iter().find(|one| one.shared >= shared_min);
-            if let Some(nearest) = nearest.filter(|one| one.likeness >= floor) {
-                plan.hide_own(message, nearest.range, None);
-                self.watch.has_found_request = timing == Timing::Chat;
+        if is_refused {
+            self.watch.next_chat = NextChat::Refused(call.request_id().cloned());
+            self.watch.has_found_request = true;
+            for message in &exchange.messages {
+                plan.hide_own(message, 0..message.text.len(), self.item());
             }
+        } else if self.watch.next_chat == NextChat::Awaited {
+            self.watch.next_chat = NextChat::Past;
         }
+        is_refused
     }
 
-    /// Rule 5: whether a chat's exchange still shows words that may be the request for a deletion.
+    /// Rule 5: whether a chat's exchange still shows words that may be the request.
     pub(super) async fn may_be_request(&self, call: &Call, plan: &Plan, exchange: &Exchange) -> bool {
-        if self.is_private() || self.watch.has_found_request {
+        if self.watch.has_found_request {
             return false;
         }
         for message in &exchange.messages {

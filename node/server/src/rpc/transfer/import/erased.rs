@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use waggle_domain::base::id::ErasedId;
 use waggle_domain::base::removal_flag::RemovalFlag;
+use waggle_domain::base::scope::name_key;
 use waggle_domain::graph::record::Record;
 use waggle_domain::query::erased::without_erased;
 use waggle_domain::state::import::{ConflictReason, Imported, RecordKind};
@@ -27,7 +28,14 @@ impl LeftOut {
             .collect()
     }
 
-    fn kept(&mut self, rows: TenantRows<'_>, record: Record) -> Option<Record> {
+    fn kept(&mut self, rows: TenantRows<'_>, mut record: Record) -> Option<Record> {
+        // A title quotes the first turn, which may be refused later in the file. The first turn that is stored gives a new title.
+        if let Record::Session(session) = &mut record
+            && rows.retention().erased_at >= Some(session.first_used_at)
+        {
+            let present = rows.session(&name_key(&session.project), &session.session_id);
+            session.title = present.map(|present| present.title).unwrap_or_default();
+        }
         // Only apply can mark an ID that is new here as erased.
         let is_known = |id| rows.memory(id).is_some() || rows.tombstone(rows.follow(id)).is_some();
         let report = &mut self.report;
