@@ -78,7 +78,7 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
     }
 }
 
-fn warn(reply: &Value) {
+pub(super) fn warn(reply: &Value) {
     for warning in reply["warnings"].as_array().into_iter().flatten() {
         print_error(&format!("warning: {}", cell(warning)));
     }

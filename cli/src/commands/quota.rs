@@ -65,6 +65,7 @@ pub(crate) fn run(verb: &Verb) -> Result<()> {
             client.put(&path, &body)?
         }
     };
+    super::policy::warn(&data);
     common.output.show(&data, || tables(&data))
 }
 

@@ -99,6 +99,12 @@ impl Sharing {
         values.map(|(_, bits)| Share::from_bits(*bits))
     }
 
+    /// The most specific stored rule that covers a name.
+    pub(crate) fn stored_rule<'a>(policy: &'a Policy, peer: &str, key: &str) -> Option<(&'a Pattern, Share)> {
+        let (pattern, bits) = policy.find_number(&format!("{PREFIX}{peer}"), key)?;
+        Some((pattern, Share::from_bits(*bits)))
+    }
+
     fn with_entries(projects: Arc<Entries>, policy: Policy, peer: &str) -> Self {
         Self {
             has_team_rule: policy.settings.contains_key(&format!("{TEAM_PREFIX}{peer}")),

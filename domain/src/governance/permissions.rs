@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::base::owner::{PersonId, is_end_user};
 use crate::base::scope::{name_key, namespace_of};
 use crate::governance::policy::{Pattern, is_project_name};
-use crate::governance::projects::{Denial, Standings};
+use crate::governance::projects::{Denial, List, Standings};
 use crate::governance::repositories::ALL;
 use crate::governance::viewer::Viewer;
 
@@ -82,6 +82,22 @@ impl Permissions {
     pub fn with_team_lines(&self) -> Self {
         let for_team = self.rules.iter().filter(|(_, pattern)| pattern == ALL);
         self.union(&Self::of(for_team.map(|(right, _)| (*right, String::new()))))
+    }
+
+    /// For each rule that names a renamed project, the same rule for its stored name. Only a new key gets these.
+    #[doc(hidden)]
+    pub fn under_stored_names(&self, list: &List) -> Vec<Self> {
+        let mut added = Vec::new();
+        for (right, pattern) in self.rules.iter() {
+            for stored in list
+                .rule_names(&Pattern::from_stored(pattern.clone()), |_| false)
+                .into_iter()
+                .skip(1)
+            {
+                added.push(Self::of([(*right, stored.to_string())]));
+            }
+        }
+        added
     }
 
     /// [`Self::words`] without those that [`Self::with_team_lines`] has added.

@@ -9,6 +9,7 @@ mod limits;
 mod list;
 mod membership;
 mod rename;
+mod rules;
 mod standing;
 mod stored;
 #[cfg(test)]
@@ -25,6 +26,7 @@ pub use edit::{Circumstances, Edit, Refusal, Report};
 pub use follow::{Decision, Decisions};
 pub use limits::PROJECTS_MAX;
 pub use list::List;
+pub use rules::StrayRule;
 pub use standing::{Denial, Membership, Standings};
 pub use stored::PolicyView;
 

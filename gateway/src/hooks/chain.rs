@@ -63,7 +63,10 @@ struct Chain<'a> {
 impl Chain<'_> {
     async fn run(&mut self, installed: &[Hook], request: &mut dyn Hooked) -> Result<(), Fault> {
         // Only the node knows the namespace of an update.
-        let known = request.scope().map(|scope| namespace_of(&scope.project));
+        let known = match request.scope() {
+            Some(scope) => Some(self.namespaces_of(&scope.project).await?),
+            None => None,
+        };
         for raw in [true, false] {
             let hooks = select(installed, raw, known.as_deref());
             if hooks.is_empty() {
@@ -75,12 +78,23 @@ impl Chain<'_> {
                 return Ok(());
             }
             request.replace(prepared.write.unwrap_or_default())?;
-            for hook in select(installed, raw, Some(&prepared.namespace)) {
+            let mut namespaces = self.namespaces_of(&prepared.namespace).await?;
+            namespaces.extend(known.iter().flatten().cloned());
+            for hook in select(installed, raw, Some(&namespaces)) {
                 let event = self.event(&*request, &prepared.namespace, prepared.auto_extract);
                 self.step(hook, &event, &mut *request).await?;
             }
         }
         Ok(())
+    }
+
+    /// A hook that covers any name of a renamed project runs, because no rename can check a gateway's file.
+    async fn namespaces_of(&self, project: &str) -> Result<Vec<String>, Fault> {
+        let sharing = self.app.sharing.of(self.app, &self.caller.tenant).await?;
+        let mut namespaces = sharing.projects.list().names_of(project);
+        namespaces.retain(|name| namespace_of(name) == *name);
+        namespaces.push(namespace_of(project));
+        Ok(namespaces)
     }
 
     async fn prepare(&self, write: PendingWrite, redact: bool) -> Result<PrepareWriteReply, Fault> {
@@ -153,11 +167,11 @@ impl Chain<'_> {
     }
 }
 
-/// The hooks of one phase that cover a namespace, or that may cover it if it is unknown.
-fn select<'a>(installed: &'a [Hook], raw: bool, namespace: Option<&str>) -> Vec<&'a Hook> {
+/// The hooks of one phase that cover one of these namespaces, or that may do so if those are unknown.
+fn select<'a>(installed: &'a [Hook], raw: bool, namespaces: Option<&[String]>) -> Vec<&'a Hook> {
     installed
         .iter()
-        .filter(|hook| hook.raw == raw && namespace.is_none_or(|namespace| hook.covers(namespace)))
+        .filter(|hook| hook.raw == raw && namespaces.is_none_or(|all| all.iter().any(|one| hook.covers(one))))
         .collect()
 }
 

@@ -175,6 +175,10 @@ impl Call {
         }
     }
 
+    pub(crate) fn request_id(&self) -> Option<&RequestId> {
+        self.request.as_ref().map(|request| &request.id)
+    }
+
     /// The same call as one of several commands: each has a request id of its own, the same on every repetition.
     pub(crate) fn step(&self, number: u32) -> Self {
         let request = self.request.as_ref().map(|request| Request {

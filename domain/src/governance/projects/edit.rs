@@ -6,6 +6,7 @@ use super::{Decisions, Projects, path_of};
 use crate::base::format::FormatVersion;
 use crate::base::scope::name_key;
 use crate::governance::members::{Access, Change, Member, entry_name, keys_below};
+use crate::governance::policy::Policies;
 use crate::governance::repositories::{check_description, check_entry, is_shared_name};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,6 +63,8 @@ pub struct Circumstances<'a> {
     pub in_use: &'a BTreeMap<String, String>,
     /// How the share rules treat the project with a key, for each peer with which it crosses.
     pub sites_of: &'a dyn Fn(&str) -> BTreeMap<String, i64>,
+    /// The rules that must hold under a new name too.
+    pub policies: &'a Policies,
     /// A name that is neither listed nor in use is no slip.
     pub accepts_new_names: bool,
 }
@@ -133,6 +136,11 @@ impl Projects {
         self.check_size(before, cx.format)?;
         for edit in edits {
             if let Edit::Members(name, _) = edit
+                && edits.contains(&Edit::Add(name.clone()))
+            {
+                self.check_added(before, name.trim())?;
+            }
+            if let Edit::Members(name, _) = edit
                 // The same request may have given it this name.
                 && before.access(self.list.resolve(path_of(name))) == Access::Restricted
                 && self.access(path_of(name)) != Access::Restricted
@@ -141,6 +149,28 @@ impl Projects {
             }
         }
         Ok((self, report))
+    }
+
+    /// Whoever adds a project under an earlier name means a new one, and its members would read the history of the old.
+    fn check_added(&self, before: &Self, name: &str) -> Result<(), Refusal> {
+        let Some(shown) = before
+            .shown_name(name)
+            .filter(|shown| name_key(shown) != name_key(name))
+        else {
+            return Ok(());
+        };
+        let Some(old) = before.narrowest(name).filter(|old| old.access == Access::Restricted) else {
+            return Ok(());
+        };
+        let new = self.narrowest(name).filter(|new| new.access == Access::Restricted);
+        if new.is_some_and(|new| new.members.is_subset(&old.members)) {
+            return Ok(());
+        }
+        let why = format!(
+            "{name:?} is an earlier name of {shown:?}, whose history the new members would read; choose another name, or change the \
+             members of {shown:?}"
+        );
+        Err(Refusal::Invalid("name", why))
     }
 
     fn apply(&mut self, edit: &Edit, cx: &Circumstances<'_>, report: &mut Report) -> Result<(), Refusal> {

@@ -1,11 +1,23 @@
 //! What the main office decides about the projects that cross, and how a branch follows that.
 //!
-//! A branch stores what the office last said, and applies only what has changed since. So its own changes last until the office
-//! changes the same setting. Nothing here changes who reads.
+//! Berlin is the main office, and Lisbon a branch. They share `clients/*`.
+//!
+//! 1. On Monday, Berlin finishes `clients/acme`. [`Projects::decisions`] puts that into a [`Decision`], which Lisbon pulls.
+//! 2. Lisbon's [`Projects::follow`] finishes the project too. It also stores what Berlin said, as [`Followed`], with the switch
+//!    `finished` set to [`Switch::Applied`]. If Berlin resumed the project now, Lisbon would follow.
+//! 3. On Tuesday, Lisbon's administrator resumes the project, because Lisbon still has work there. The switch becomes
+//!    [`Switch::On`]: Berlin says "finished", and Lisbon has decided for itself.
+//! 4. Every later pull repeats Berlin's decision. It equals the stored one, so nothing changes, and
+//!    [`Projects::differences_from`] reports the difference.
+//! 5. If Berlin resumes the project and finishes it again, that is news, and Lisbon follows.
+//!
+//! So a branch applies only what has changed since the office last spoke, and its own changes last until the office changes the
+//! same setting. Names, descriptions and read-only projects follow in the same way. Nothing here changes who reads.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::rename::plain_name;
+use super::rules::stray_rules;
 use super::{Circumstances, Projects, Report, path_of};
 use crate::base::format::FormatVersion;
 use crate::base::scope::name_key;
@@ -297,10 +309,16 @@ impl Projects {
         let had_shown_name = self.list.key_of(&decision.shown_name) == self.list.key_of(name);
         for other in &decision.other_names {
             if !self.follow_name(name, other, cx) {
-                report.warnings.push(format!(
-                    "{} also calls {name:?} {other:?}, but this site uses that name otherwise",
-                    decisions.site
-                ));
+                let key = name_key(other);
+                let stray = stray_rules(cx.policies, &key, &self.list.key_of(name), cx.in_use.contains_key(&key));
+                let why = match stray.first() {
+                    Some(stray) => format!("here {stray}"),
+                    None => "this site uses that name otherwise".to_owned(),
+                };
+                let site = &decisions.site;
+                report
+                    .warnings
+                    .push(format!("{site} also calls {name:?} {other:?}, but {why}"));
             }
         }
         let own_key = self.list.key_of(name);

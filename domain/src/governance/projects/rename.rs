@@ -1,6 +1,7 @@
 //! Gives a project a further name, and shows that one. No rename lets more people read anything.
 
 use super::edit::{project_name, unknown};
+use super::rules::stray_rules;
 use super::{Circumstances, Projects, Refusal, Report};
 use crate::base::format::FormatVersion;
 use crate::base::scope::name_key;
@@ -92,9 +93,17 @@ impl Projects {
             }
             return Err(refused(why));
         }
-        let mut is_finished = self.is_finished(name);
-        let entry = if self.is_taken(name, &new_key, cx) {
+        let is_taken = self.is_taken(name, &new_key, cx);
+        if is_taken {
             self.check_joinable(name, new_name, cx)?;
+        }
+        if let Some(stray) = stray_rules(cx.policies, &new_key, &names[0], cx.in_use.contains_key(&new_key)).first() {
+            return Err(refused(format!(
+                "with the name {new_name:?}, {stray}, and then rename it"
+            )));
+        }
+        let mut is_finished = self.is_finished(name);
+        let entry = if is_taken {
             is_finished &= self.is_finished(new_name);
             report.joined.insert(new_name.to_owned());
             self.joined_entry(name, new_name)

@@ -5,7 +5,7 @@ use crate::base::format::FormatVersion;
 use crate::base::owner::PersonId;
 use crate::governance::members::{Change, Member, entry_name};
 use crate::governance::permissions::Right;
-use crate::governance::policy::Policy;
+use crate::governance::policy::{Policies, Policy};
 
 fn members(words: &str) -> BTreeSet<Member> {
     let member = |word: &str| match word.parse() {
@@ -24,6 +24,7 @@ fn try_edit(projects: &mut Projects, in_use: &[&str], edits: &[Edit]) -> Result<
             .map(|key| ((*key).to_owned(), (*key).to_owned()))
             .collect(),
         sites_of: &|key| BTreeMap::from_iter((!key.starts_with("local")).then(|| ("peer".to_owned(), 3))),
+        policies: &Policies::default(),
         accepts_new_names: false,
     };
     let (after, report) = projects.clone().edit(projects, edits, &cx)?;

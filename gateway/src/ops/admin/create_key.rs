@@ -93,7 +93,7 @@ impl CreateKey {
             None => None,
         };
         let permissions = match &self.permissions {
-            Some(rules) => Some(new_rules(cx, rules).await?),
+            Some(rules) => Some(new_rules(cx, &tenant, rules).await?),
             None => of_person.clone().or_else(|| cx.caller.permissions.clone()),
         };
         let widens = of_person
@@ -170,9 +170,16 @@ impl CreateKey {
 }
 
 /// From format 8, a rule may name any project, and `.all` also selects the lines without one.
-async fn new_rules(cx: &Context<'_>, rules: &[String]) -> Result<Permissions, Fault> {
-    let given = Permissions::parse_with_projects(rules)
+/// A rule for a renamed project also gets the name under which that is stored.
+async fn new_rules(cx: &Context<'_>, tenant: &TenantId, rules: &[String]) -> Result<Permissions, Fault> {
+    let mut given = Permissions::parse_with_projects(rules)
         .map_err(|why| Fault::validation("permissions", format!("field 'permissions': {why}")))?;
+    let sharing = cx.app.sharing.of(cx.app, tenant).await?;
+    for stored in given.under_stored_names(sharing.projects.list()) {
+        if cx.caller.permissions.as_ref().is_none_or(|own| own.includes(&stored)) {
+            given = given.union(&stored);
+        }
+    }
     if given.names_projects() {
         cx.require_format(FormatVersion::EIGHTH).await?;
     }

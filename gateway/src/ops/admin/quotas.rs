@@ -40,6 +40,7 @@ output! {
         usage: Vec<QuotaUsage>,
         /// Namespaces and agents beyond the first 1,000.
         omitted?: u64,
+        warnings?: Vec<String>,
     }
 
     pub(crate) struct QuotaLimit {
@@ -69,7 +70,7 @@ impl Operation for GetQuotas {
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let tenant = target(cx, &self.tenant_id.0).await?;
-        show(cx, &tenant).await
+        show(cx, &tenant, Vec::new()).await
     }
 }
 
@@ -126,8 +127,8 @@ impl Operation for SetQuota {
             quotas,
             ..wire::PolicyRequest::default()
         };
-        cx.send_meta_within(TIMEOUT, request).await?;
-        show(cx, &tenant).await
+        let changed = cx.send_meta_within(TIMEOUT, request).await?;
+        show(cx, &tenant, changed.warnings).await
     }
 }
 
@@ -163,7 +164,7 @@ async fn principal_of(cx: &Context<'_>, tenant: &TenantId, agent: &str) -> Resul
     }
 }
 
-async fn show(cx: &Context<'_>, tenant: &TenantId) -> Result<Reply<Quotas>, Fault> {
+async fn show(cx: &Context<'_>, tenant: &TenantId, warnings: Vec<String>) -> Result<Reply<Quotas>, Fault> {
     let reply = send_to(cx, tenant, wire::QuotasRequest { context: None }).await?;
     let quotas = reply.settings.into_iter().map(|setting| QuotaLimit {
         kind: setting.kind,
@@ -183,6 +184,7 @@ async fn show(cx: &Context<'_>, tenant: &TenantId) -> Result<Reply<Quotas>, Faul
         quotas: quotas.collect(),
         usage: usage.collect(),
         omitted: reply.omitted,
+        warnings,
     }))
 }
 

@@ -77,47 +77,8 @@ impl Site {
                 tracing::info!(peer, by, "accepted an invitation");
                 Output::Overview(self.overview(&peer).await)
             }
-            Action::Share(share) => {
-                let (pattern, rule) = convert::rule_of(&share.rule.unwrap_or_default())
-                    .map_err(|why| CallError::invalid("pattern", why))?;
-                let tenant = self.tenant(&share.tenant).await?;
-                self.check_shareable(&tenant, &pattern, rule.send || rule.receive)?;
-                let is_format_7 = self.engine.require_format(FormatVersion::SEVENTH).is_ok();
-                let set = |sharing: &mut Sharing| {
-                    if is_format_7 {
-                        sharing.add(pattern.clone(), rule)
-                    } else {
-                        sharing.set(pattern.clone(), Some(rule))
-                    }
-                };
-                Output::Shared(
-                    self.change_rules(&tenant, peer, by, (share.dry_run, share.send_old_deletions), set)
-                        .await?,
-                )
-            }
-            Action::Unshare(unshare) => {
-                let pattern =
-                    Pattern::of_any_project(&unshare.pattern).map_err(|why| CallError::invalid("pattern", why))?;
-                let tenant = self.tenant(&unshare.tenant).await?;
-                if directory
-                    .sharing(&tenant, peer)
-                    .rules()
-                    .all(|(known, _)| *known != pattern)
-                {
-                    return Err(CallError::rejected(
-                        "not_found",
-                        format!(
-                            "there is no rule for '{pattern}'; see `waggle site show {peer}`. To exclude it from a wider rule, share it with --direction none"
-                        ),
-                    ));
-                }
-                Output::Shared(
-                    self.change_rules(&tenant, peer, by, (false, false), |sharing| {
-                        sharing.set(pattern.clone(), None)
-                    })
-                    .await?,
-                )
-            }
+            Action::Share(share) => Output::Shared(Box::pin(self.share(peer, by, share)).await?),
+            Action::Unshare(unshare) => Output::Shared(Box::pin(self.unshare(peer, by, unshare)).await?),
             Action::Pause(_) | Action::Resume(_) => {
                 let paused = matches!(action, Action::Pause(_));
                 self.change_sites(|sites| {
@@ -204,7 +165,8 @@ impl Site {
         (dry_run, send_old_deletions): (bool, bool),
         change: impl Fn(&mut Sharing) + Sync,
     ) -> Result<Shared, CallError> {
-        let mut sharing = self.directory().sharing(tenant, peer);
+        let before = self.directory().sharing(tenant, peer);
+        let mut sharing = before.clone();
         change(&mut sharing);
         let counts = self.new_deletions(tenant, peer, &sharing, !dry_run && !send_old_deletions);
         let (deletions, old_deletions) = counts.await?;
@@ -221,7 +183,7 @@ impl Site {
         let sends_names = sharing.sends_names();
         let mut warnings = Vec::from_iter(team_warning(&sharing).map(str::to_owned));
         warnings.extend(super::members::exclusion_warning(&sharing));
-        let policy = encode_policy(&sharing.into_policy());
+        let policy = encode_policy(&sharing.clone().into_policy());
         if !dry_run {
             let installed = self.at_leader(call(tenant, "", Kind::Install(policy.clone()))).await;
             installed.map_err(|error| {
@@ -232,6 +194,10 @@ impl Site {
             })?;
         }
         let outbound = self.at_leader(call(tenant, peer, Kind::Plan(policy))).await?.planned;
+        let projects = self.projects(tenant).await?;
+        warnings.extend(super::link_report::changes(
+            &projects, peer, &before, &sharing, &outbound,
+        ));
         Ok(Shared {
             applied: !dry_run,
             sends_names,

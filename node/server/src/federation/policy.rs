@@ -12,7 +12,9 @@ use waggle_domain::base::id::TenantId;
 use waggle_domain::base::scope::namespace_of;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::governance::audit::CLUSTER_TENANT;
-use waggle_domain::governance::policy::{Policies, Policy};
+use waggle_domain::governance::policy::{Pattern, Policies, Policy};
+use waggle_domain::governance::projects::Projects;
+use waggle_domain::governance::quota;
 use waggle_domain::graph::transcript::settings;
 use waggle_domain::state::command::Command;
 use waggle_domain::state::tables::typed;
@@ -20,10 +22,11 @@ use waggle_federation::Directory;
 use waggle_proto::wire::federation::call::Kind;
 use waggle_proto::wire::federation::{Call, Reply, ShardPolicy};
 use waggle_proto::wire::policy_reply::Setting;
-use waggle_proto::wire::{PolicyReply, PolicyRequest, SweepReport};
+use waggle_proto::wire::{PolicyReply, PolicyRequest, QuotaSetting, SweepReport};
 
 use super::projects::Request;
 use super::registry::{decode_policy, encode_policy};
+use super::rules::{is_wide, sibling};
 use super::{Site, call, tenant_of};
 use crate::error::CallError;
 use crate::jobs::sweep::{DUE_COUNT_MAX, count_due, tenants};
@@ -32,6 +35,7 @@ use crate::jobs::{Job, Round};
 const LEADER_TIMEOUT: Duration = Duration::from_secs(2);
 /// A shard that is down must not keep an operator from changing a policy.
 const SHARD_TIMEOUT: Duration = Duration::from_secs(10);
+const STRAYS_SHOWN_MAX: usize = 50;
 const ROUND_EVERY: Duration = Duration::from_secs(1);
 
 impl Site {
@@ -56,11 +60,15 @@ impl Site {
             name => Some(self.tenant(name).await?),
         };
         if let Some(tenant) = tenant.as_ref().filter(|_| !request.quotas.is_empty()) {
-            let changes = crate::guards::quotas::Changes::parse(&request.quotas)?;
+            let changes = crate::guards::quotas::Changes::parse(&self.under_all_names(tenant, &request.quotas).await?)?;
+            let warnings = self.new_strays(tenant, |policy| _ = changes.apply_to(policy)).await?;
             self.change_policy(by, tenant, |policy| changes.apply_to(policy))
                 .await?;
             tracing::info!(by, %tenant, "changed a quota");
-            return Ok(PolicyReply::default());
+            return Ok(PolicyReply {
+                warnings,
+                ..PolicyReply::default()
+            });
         }
         if let Some((tenant, asked)) = tenant.as_ref().zip(request.projects.as_ref()) {
             let edit = Request {
@@ -126,8 +134,11 @@ impl Site {
                 }
                 reply.warnings.extend(edited.report.warnings);
                 *policy = edited.policy;
-            } else if !request.dry_run {
-                *policy = self.change_cluster_policy(by, &file, &mut reply.warnings).await?;
+            } else {
+                reply.warnings.extend(strays_of_cluster(&directory, policy));
+                if !request.dry_run {
+                    *policy = self.change_cluster_policy(by, &file, &mut reply.warnings).await?;
+                }
             }
             if !request.dry_run {
                 reply.applied = true;
@@ -136,9 +147,15 @@ impl Site {
             }
         }
         (reply.version, reply.file) = (policy.version, policy_file::render(policy));
-        if let Some(project) = &request.namespace {
+        if let Some(given) = &request.namespace {
+            let projects = Projects::of(&policies);
+            let project = projects.list().resolve(given);
+            if project != given {
+                let warning = format!("{given:?} is stored as {project:?}, so the rules of that name apply");
+                reply.warnings.push(warning);
+            }
             let namespace = namespace_of(project);
-            if namespace != *project {
+            if namespace != project {
                 reply
                     .warnings
                     .push(format!("the namespace of {project:?} is '{namespace}'"));
@@ -157,6 +174,35 @@ impl Site {
             }
         }
         Ok(reply)
+    }
+
+    /// Adds the same quotas for the other names of a renamed project.
+    async fn under_all_names(&self, tenant: &TenantId, given: &[QuotaSetting]) -> Result<Vec<QuotaSetting>, CallError> {
+        let policy = self.refresh().await?.policies.get(tenant).cloned().unwrap_or_default();
+        let present = quota::settings(&policy);
+        let has_quota = |name: &Pattern| present.iter().any(|(subject, ..)| subject.name() == name.to_string());
+        let mut all = given.to_vec();
+        for setting in given.iter().filter(|setting| setting.kind == "namespace") {
+            let Ok(pattern) = setting.name.parse() else { continue };
+            // A quota for `care/*` does not overrule that of `care` itself.
+            if is_wide(&pattern) && has_quota(&sibling(&pattern)) {
+                continue;
+            }
+            for name in self.rule_names(tenant, &pattern, has_quota).await?.into_iter().skip(1) {
+                if name.is_project_name() && setting.limit.is_some() {
+                    let why = format!(
+                        "this project is stored as {:?}, which has no namespace of its own",
+                        name.to_string()
+                    );
+                    return Err(CallError::invalid("namespace", why));
+                }
+                all.extend((!name.is_project_name()).then(|| QuotaSetting {
+                    name: name.to_string(),
+                    ..setting.clone()
+                }));
+            }
+        }
+        Ok(all)
     }
 
     /// The job that keeps the cluster's policy takes it to the data shards.
@@ -384,6 +430,24 @@ impl Site {
             ..Reply::default()
         })
     }
+}
+
+/// Tenants name their projects differently, so a rule of the cluster that misses one is no reason to refuse it.
+fn strays_of_cluster(directory: &Directory, cluster: &Policy) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (tenant, own) in &directory.policies {
+        let policies = Policies {
+            tenant: own.clone(),
+            cluster: cluster.clone(),
+        };
+        let strays = Projects::of(&policies).list().stray_rules(&policies, &BTreeMap::new());
+        warnings.extend(strays.iter().map(|stray| format!("in {tenant}, {stray}")));
+    }
+    if warnings.len() > STRAYS_SHOWN_MAX {
+        let more = warnings.split_off(STRAYS_SHOWN_MAX).len();
+        warnings.push(format!("{more} more rules miss a renamed project"));
+    }
+    warnings
 }
 
 /// The meta leader installs the cluster's policy in each shard that may lack it. Holds the installed versions.

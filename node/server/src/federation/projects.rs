@@ -64,13 +64,13 @@ impl Site {
     async fn in_use_for(&self, tenant: &TenantId, request: Request<'_>) -> Result<BTreeMap<String, String>, CallError> {
         let keeps_listings = |policy: &Policy| Entries::are_in(policy) || Projects::need_format_9(policy);
         let has_listings_to_keep = self.directory().policies.get(tenant).is_some_and(keeps_listings);
-        let mut is_useful = has_listings_to_keep && (request.first.is_some() || request.earlier_cluster.is_some());
+        // A file's rules must hold under both names of a join.
+        let mut is_useful = request.first.is_some() || (has_listings_to_keep && request.earlier_cluster.is_some());
         for edit in request.edits {
             match edit {
                 Edit::Rename { .. } | Edit::Finish(_) | Edit::Follow(_) => return self.stored_projects(tenant).await,
-                Edit::Add(_) | Edit::Remove(_) | Edit::SetList(_) | Edit::SetAliases(_) => {
-                    is_useful |= has_listings_to_keep
-                }
+                Edit::SetAliases(_) => is_useful = true,
+                Edit::Add(_) | Edit::Remove(_) | Edit::SetList(_) => is_useful |= has_listings_to_keep,
                 Edit::Describe { .. }
                 | Edit::Members(..)
                 | Edit::Confirm(_)
@@ -235,6 +235,7 @@ fn plan(
         cluster: request.earlier_cluster.unwrap_or(&cluster).clone(),
     };
     let before = Projects::of(&policies);
+    let known_strays = before.list().stray_rules(&policies, in_use);
     policies.cluster = cluster;
     if let Some(first) = request.first {
         first(&mut policies.tenant);
@@ -253,15 +254,27 @@ fn plan(
         format,
         in_use,
         sites_of: &sites_of,
+        policies: &policies,
         accepts_new_names: request.accepts_new_names,
     };
     let edited = Projects::of(&policies).edit(&before, request.edits, &circumstances);
-    let (after, report) = edited.map_err(|refusal| match refusal {
+    let (after, mut report) = edited.map_err(|refusal| match refusal {
         Refusal::Invalid(field, why) => CallError::invalid(field, why),
         Refusal::NotFound(why) => CallError::rejected("not_found", why),
         Refusal::TooLarge(why) => CallError::rejected("limit_exceeded", why),
         Refusal::NeedsFormat(needed) => upgrade_required(needed, format).into(),
     })?;
+    // A file or a whole list of aliases gives names without a rename. What was stray before must not block every later change.
+    let is_file = request.first.is_some();
+    if is_file || request.edits.iter().any(|edit| matches!(edit, Edit::SetAliases(_))) {
+        for stray in after.list().stray_rules(&policies, in_use) {
+            if !known_strays.contains(&stray) {
+                let field = if is_file { "policy" } else { "aliases" };
+                return Err(CallError::invalid(field, format!("refused, because {stray}")));
+            }
+            report.warnings.extend(is_file.then(|| stray.to_string()));
+        }
+    }
     after.store(&mut policies);
     Ok(Edited {
         before,

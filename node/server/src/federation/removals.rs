@@ -35,7 +35,8 @@ impl Feed<'_> {
     pub(super) async fn evict(&self, request: Evict) -> Result<Reply, CallError> {
         let pattern = Pattern::of_any_project(&request.pattern).map_err(|why| CallError::invalid("pattern", why))?;
         let read = self.read(move |_, rows, peer| {
-            let selected = Sharing::from_rules([(pattern, RECEIVE)]);
+            let names = rows.project_settings().list().rule_names(&pattern, |_| true);
+            let selected = Sharing::from_rules(names.into_iter().map(|name| (name, RECEIVE)));
             let (records, next) = rows.records_after(request.after);
             let mut keys = Vec::new();
             let mut kept = 0;

@@ -128,6 +128,17 @@ impl Site {
             }
         }
         // A renamed repository has its memory under both names.
+        // The stored name comes first, so that a project with three names crosses under all of them.
+        for (further, stored) in list.aliases.iter().filter_map(|alias| alias.split_once('=')) {
+            if sharing.of_project(further).send
+                && !sharing.of_project(stored).send
+                && !link.excludes(further)
+                && !link.excludes(stored)
+                && let Ok(pattern) = self.usable(stored)
+            {
+                sharing.set(pattern, Some(share));
+            }
+        }
         let mut aliases = Vec::new();
         for alias in &list.aliases {
             let (covered, others): (Vec<_>, Vec<_>) =
@@ -179,18 +190,19 @@ impl Site {
         for rule in &terms.further_rules {
             warnings.push(format!("{:?} crosses only with a site of data format 8", rule.pattern));
         }
-        let offices = if proposal.team {
-            self.other_offices(&tenant, peer)
-        } else {
-            Vec::new()
-        };
-        warnings.extend(self.transit_advice(&tenant, peer, &offices, proposal.transit));
+        let offered = Vec::from_iter(agreement.rules.keys().cloned());
+        let missing = self.missing_transit(&tenant, peer, &agreed, &offered);
+        warnings.extend(missing.advice(&self.directory().sites.name, peer));
         shared.warnings = warnings;
         let offer = Offer {
             peer: peer.to_owned(),
             terms: Some(terms),
             shared: Some(shared),
-            unreached_offices: if proposal.transit { Vec::new() } else { offices },
+            unreached_offices: if proposal.team && !proposal.transit {
+                missing.sources
+            } else {
+                Vec::new()
+            },
             ..Offer::default()
         };
         Ok((agreement, offer))
@@ -207,41 +219,6 @@ impl Site {
             Ok(pattern) => Ok(pattern),
             Err(_) => Err(format!("{name:?} does not cross, because no share rule can name it")),
         }
-    }
-
-    /// The peers that share the team's lines. A partner gets only projects.
-    fn other_offices(&self, tenant: &TenantId, peer: &str) -> Vec<String> {
-        let directory = self.directory();
-        let joined = directory
-            .sites
-            .peers
-            .iter()
-            .filter(|other| other.name != peer && !other.fingerprint.is_empty());
-        let offices = joined.filter(|other| directory.sharing(tenant, &other.name).of_team().receive);
-        offices.map(|other| other.name.clone()).collect()
-    }
-
-    fn transit_advice(&self, tenant: &TenantId, peer: &str, offices: &[String], has_transit: bool) -> Vec<String> {
-        let directory = self.directory();
-        let mut advice = Vec::new();
-        if !has_transit && !offices.is_empty() {
-            advice.push(format!(
-                "without --transit, {peer} gets nothing that was written in {}; invite it again with that flag, or later run \
-                 `waggle site transit PEER on` at both sites",
-                offices.join(" or ")
-            ));
-        }
-        for office in offices
-            .iter()
-            .filter(|office| !directory.sharing(tenant, office).of_team().transit)
-        {
-            advice.push(format!(
-                "{office} gets nothing that is written in {peer}, until you run `waggle site transit {office} on` here, and its \
-                 operator runs `waggle site transit {} on`",
-                directory.sites.name
-            ));
-        }
-        advice
     }
 
     /// Answers the holder of an invitation with what it would share by now.

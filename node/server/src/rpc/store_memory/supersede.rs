@@ -21,7 +21,7 @@ use super::Meaning;
 use crate::call::Call;
 use crate::error::CallError;
 use crate::guards::access::WriteAccess;
-use crate::guards::approvals::refuse_if_held;
+use crate::guards::approvals::{holds, refuse_if_held};
 use crate::plan;
 use crate::rpc::lines::{retired_twin, similarity};
 
@@ -62,13 +62,21 @@ pub(super) async fn checked(
     }
     let meaning = meaning.clone();
     let (project_key, namespace) = (scope.project_key(), namespace_of(&scope.project));
-    call.read(move |_, rows| {
+    let found = call.read(move |_, rows| {
+        // After a join, the project has memory under two keys. Apply replaces only within one, so `close` does the rest.
+        let mut other_keys = rows.project_settings().list().names_of(&project_key);
+        other_keys.retain(|key| *key != project_key);
         let mut found = Vec::new();
         for id in ids {
-            let is_here = |memory: &Memory| memory.scope.project_key() == project_key && memory.namespace == namespace;
+            let is_here = |memory: &Memory| {
+                let key = memory.scope.project_key();
+                (key == project_key && memory.namespace == namespace) || other_keys.contains(&key)
+            };
             let turn = || {
                 let turn = rows.turn_row(TurnId::from_bytes(id.bytes()));
-                turn.filter(|turn| turn.scope.project_key() == project_key)
+                turn.filter(|turn| {
+                    turn.scope.project_key() == project_key || other_keys.contains(&turn.scope.project_key())
+                })
             };
             let memory = match (rows.resolved(id).filter(is_here), turn()) {
                 (None, None) => return Err(elsewhere(rows, &access, id)),
@@ -82,9 +90,16 @@ pub(super) async fn checked(
             let id = memory.map(|memory| memory.id).filter(|id| !found.contains(id));
             found.extend(id);
         }
-        Ok(found)
-    })
-    .await
+        let mut replaced = found.iter().filter_map(|id| rows.memory(*id));
+        let takes_further_commands = replaced.any(|memory| memory.scope.project_key() != project_key);
+        Ok((found, takes_further_commands && holds(&rows.settings(), &namespace)))
+    });
+    let (found, would_stay_open) = found.await?;
+    if would_stay_open {
+        let why = "that memory is from before this project's join, so an approval would not replace it; retire it with update_node";
+        return Err(CallError::invalid("supersedes", why));
+    }
+    Ok(found)
 }
 
 /// Names the project to pass, if the caller can read the item.
@@ -170,7 +185,7 @@ pub(super) async fn command(call: &Call, remember: Remember, old: &[MemoryId]) -
     })))
 }
 
-/// Returns those of `old` that `new` has replaced. What a write before format 3 left open is closed here, with further
+/// Returns those of `old` that `new` has replaced. What a write left open, before format 3 or across a join, is closed here with further
 /// commands; repeating the call completes an interrupted one.
 pub(super) async fn close(call: &Call, new: MemoryId, old: Vec<MemoryId>) -> Result<Vec<Vec<u8>>, CallError> {
     let mut closed = Vec::new();

@@ -1,0 +1,152 @@
+//! `site share` and `site unshare`. A rule for a renamed project is set under each name that matters.
+
+use std::collections::BTreeMap;
+
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::federation::{Share, Sharing};
+use waggle_domain::governance::policy::{Pattern, Policies, Policy};
+use waggle_domain::governance::projects::Projects;
+use waggle_federation::convert;
+use waggle_proto::wire::site::{self, Shared, Unshare};
+
+use super::Site;
+use crate::error::CallError;
+
+fn rule_of(sharing: &Sharing, pattern: &Pattern) -> Option<Share> {
+    let found = sharing.rules().find(|(known, _)| *known == pattern);
+    found.map(|(_, share)| share)
+}
+
+/// `care/*` for `care`, and the reverse. Both stand for one rule under the project's other names.
+pub(super) fn sibling(pattern: &Pattern) -> Pattern {
+    let text = pattern.to_string();
+    Pattern::from_stored(match text.strip_suffix("/*") {
+        Some(name) => name.to_owned(),
+        None => format!("{text}/*"),
+    })
+}
+
+pub(super) fn is_wide(pattern: &Pattern) -> bool {
+    pattern.to_string().ends_with('*')
+}
+
+fn other_names_warning(patterns: &[Pattern]) -> Option<String> {
+    let others = Vec::from_iter(patterns.iter().skip(1).map(|pattern| format!("'{pattern}'")));
+    (!others.is_empty()).then(|| {
+        format!(
+            "this also applies to {}, because that is the same project",
+            others.join(" and ")
+        )
+    })
+}
+
+impl Site {
+    /// The given pattern comes first. `has_rule` tells whether an earlier command has set the same rule under a name.
+    pub(super) async fn rule_names(
+        &self,
+        tenant: &TenantId,
+        pattern: &Pattern,
+        has_rule: impl Fn(&Pattern) -> bool,
+    ) -> Result<Vec<Pattern>, CallError> {
+        let projects = self.projects(tenant).await?;
+        let all = projects.list().rule_names(pattern, |_| true);
+        if all.len() == 1 {
+            return Ok(all);
+        }
+        // A rule must be changeable while the tenant's data cannot be read, and then goes under every name.
+        let Ok(in_use) = self.stored_projects(tenant).await else {
+            return Ok(all);
+        };
+        let matters = |key: &str| in_use.contains_key(key) || has_rule(&Pattern::from_stored(key.to_owned()));
+        Ok(projects.list().rule_names(pattern, matters))
+    }
+
+    /// A wider pattern, such as `clients/*`, is not resolved. So it misses a project that was renamed into it, and the caller is told.
+    pub(super) async fn new_strays(
+        &self,
+        tenant: &TenantId,
+        change: impl FnOnce(&mut Policy),
+    ) -> Result<Vec<String>, CallError> {
+        let mut policies = Policies {
+            tenant: self.directory().policies.get(tenant).cloned().unwrap_or_default(),
+            cluster: self.cluster_policy().await?,
+        };
+        let projects = Projects::of(&policies);
+        let known = projects.list().stray_rules(&policies, &BTreeMap::new());
+        change(&mut policies.tenant);
+        let found = projects.list().stray_rules(&policies, &BTreeMap::new());
+        Ok(found.difference(&known).map(ToString::to_string).collect())
+    }
+
+    pub(super) async fn share(&self, peer: &str, by: &str, share: site::Share) -> Result<Shared, CallError> {
+        let given = convert::rule_of(&share.rule.unwrap_or_default());
+        let (pattern, rule) = given.map_err(|why| CallError::invalid("pattern", why))?;
+        let tenant = self.tenant(&share.tenant).await?;
+        self.check_shareable(&tenant, &pattern, rule.send || rule.receive)?;
+        let before = self.directory().sharing(&tenant, peer);
+        let has_rule = |name: &Pattern| rule_of(&before, name).is_some();
+        let mut patterns = self.rule_names(&tenant, &pattern, has_rule).await?;
+        // `care/*` neither overrules the rule of `care` itself, nor lifts an exclusion under another of its names.
+        let is_excluded = |name: &Pattern| rule_of(&before, name).is_some_and(|own| !own.send && !own.receive);
+        if is_wide(&pattern) {
+            patterns.retain(|name| *name == pattern || !(is_excluded(name) || has_rule(&sibling(&pattern))));
+        }
+
+        let is_format_7 = self.engine.require_format(FormatVersion::SEVENTH).is_ok();
+        let set = |sharing: &mut Sharing| {
+            for name in &patterns {
+                if is_format_7 {
+                    sharing.add(name.clone(), rule);
+                } else {
+                    sharing.set(name.clone(), Some(rule));
+                }
+            }
+        };
+        let mut after = before.clone();
+        set(&mut after);
+        let strays = self.new_strays(&tenant, |policy| *policy = after.clone().into_policy());
+        let strays = strays.await?;
+        let options = (share.dry_run, share.send_old_deletions);
+        let mut shared = self.change_rules(&tenant, peer, by, options, set).await?;
+        shared.warnings.extend(other_names_warning(&patterns));
+        shared.warnings.extend(strays);
+        if rule.send || rule.receive {
+            let missing = self.missing_transit(&tenant, peer, &after, &patterns);
+            shared
+                .warnings
+                .extend(missing.advice(&self.directory().sites.name, peer));
+            shared
+                .warnings
+                .extend(self.missing_at_peer(&tenant, peer, &after, &patterns).await);
+        }
+        Ok(shared)
+    }
+
+    pub(super) async fn unshare(&self, peer: &str, by: &str, unshare: Unshare) -> Result<Shared, CallError> {
+        let pattern = Pattern::of_any_project(&unshare.pattern).map_err(|why| CallError::invalid("pattern", why))?;
+        let tenant = self.tenant(&unshare.tenant).await?;
+        let before = self.directory().sharing(&tenant, peer);
+        let mut patterns = self.projects(&tenant).await?.list().rule_names(&pattern, |_| true);
+        // `care/*` takes along only the rule that was set with it.
+        patterns.retain(|name| !is_wide(&pattern) || rule_of(&before, name) == rule_of(&before, &pattern));
+        if patterns.iter().all(|name| rule_of(&before, name).is_none()) {
+            let why = format!(
+                "there is no rule for '{pattern}'; see `waggle site show {peer}`. To exclude it from a wider rule, share it with \
+                 --direction none"
+            );
+            return Err(CallError::rejected("not_found", why));
+        }
+        patterns.retain(|name| *name == pattern || rule_of(&before, name).is_some());
+        // If `care/*` has a rule too, that takes over under the other names.
+        let remaining = rule_of(&before, &sibling(&pattern));
+        let remove = |sharing: &mut Sharing| {
+            for name in &patterns {
+                sharing.set(name.clone(), remaining.filter(|_| *name != pattern));
+            }
+        };
+        let mut shared = self.change_rules(&tenant, peer, by, (false, false), remove).await?;
+        shared.warnings.extend(other_names_warning(&patterns));
+        Ok(shared)
+    }
+}
