@@ -142,19 +142,49 @@ pub(super) async fn ask(exchange: &Exchange<'_>) -> Result<Response, Refusal> {
         until: exchange.now().0 + SIGN_IN_TIME,
     };
     pending.terms = read.map_err(|refusal| pending.refuse(refusal))?;
+    if pending.terms.is_studio() && exchange.get("prompt") != Some("consent") {
+        return Box::pin(open_studio(exchange, pending)).await;
+    }
     show(exchange, &pending, None).await
 }
 
-/// The consent page. It is shown for every request, whatever the person has allowed before.
+/// A code for this server's own Studio goes only to a page that the server serves, so a known person need not consent. The command line
+/// has the same client ID, but any local program can use its address.
+async fn open_studio(exchange: &Exchange<'_>, pending: Pending) -> Result<Response, Refusal> {
+    if exchange.app.auth.oidc().is_some() {
+        return login::start(exchange, &keep_browser_cookie(exchange)?, pending, false).await;
+    }
+    let Some((subject, _)) = invitations::session(exchange).await? else {
+        if exchange.get("prompt") == Some("none") {
+            let back = pending.back(&[("error", "login_required")]).ok_or_else(expired)?;
+            return Ok(page::redirect(&back));
+        }
+        return show(exchange, &pending, None).await;
+    };
+    let may_administer =
+        |scopes: KeyScopes| scopes.contains(KeyScopes::ADMIN_READ) || scopes.contains(KeyScopes::ADMIN_WRITE);
+    match subject.caller(exchange.app, &pending.terms).await {
+        Ok(caller) if !may_administer(caller.scopes) => finish(exchange, &pending, subject).await,
+        _ => show(exchange, &pending, None).await,
+    }
+}
+
+/// Returns its value, which is new if the browser had none.
+fn keep_browser_cookie(exchange: &Exchange<'_>) -> Result<String, Refusal> {
+    let browser = exchange
+        .cookie(BROWSER_COOKIE)
+        .map_or_else(tokens::random, |known| Ok(known.to_owned()))?;
+    exchange.set_cookie(BROWSER_COOKIE, &browser, 2 * SIGN_IN_TIME);
+    Ok(browser)
+}
+
+/// The consent page. Every other client's request gets it, whatever the person has allowed before.
 pub(super) async fn show(
     exchange: &Exchange<'_>,
     pending: &Pending,
     problem: Option<&str>,
 ) -> Result<Response, Refusal> {
-    let browser = exchange
-        .cookie(BROWSER_COOKIE)
-        .map_or_else(tokens::random, |known| Ok(known.to_owned()))?;
-    exchange.set_cookie(BROWSER_COOKIE, &browser, 2 * SIGN_IN_TIME);
+    let browser = keep_browser_cookie(exchange)?;
     let sealed = exchange.server.keys.seal(&format!("consent {browser}"), pending)?;
     let proof = match exchange.app.auth.oidc() {
         Some(_) => page::Proof::Provider,
@@ -205,7 +235,7 @@ pub(super) async fn consent(exchange: &Exchange<'_>) -> Result<Response, Refusal
         };
     }
     if exchange.app.auth.oidc().is_some() {
-        return login::start(exchange, pending, true).await;
+        return login::start(exchange, browser(exchange)?, pending, true).await;
     }
     // A page that approves a code offers no code of its own.
     if exchange.get("pair").is_some() && pending.user_code.is_none() {

@@ -152,8 +152,12 @@ pub(super) async fn create(
     let earlier = of(app, &caller.tenant, std::slice::from_ref(&caller.principal)).await?;
     if let Some(idle) = earlier
         .iter()
-        // A browser's grant may be the only credential of an invited person.
-        .min_by_key(|grant| (grant.value.terms.is_browser(), grant.value.renewed_at))
+        // A browser's grant may be the only credential of an invited person. Each visit to Studio makes a grant, and those go
+        // first, so that visits sign no app out.
+        .min_by_key(|grant| {
+            let terms = &grant.value.terms;
+            (terms.is_browser(), !terms.is_studio(), grant.value.renewed_at)
+        })
         .filter(|_| earlier.len() >= PER_PERSON_MAX)
     {
         idle.end(app, "system", "grant.ended").await?;

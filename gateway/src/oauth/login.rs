@@ -36,11 +36,18 @@ fn redirect_uri(exchange: &Exchange<'_>) -> String {
 }
 
 /// `is_offline` asks for a refresh token.
-pub(super) async fn start(exchange: &Exchange<'_>, pending: Pending, is_offline: bool) -> Result<Response, Refusal> {
+pub(super) async fn start(
+    exchange: &Exchange<'_>,
+    browser: &str,
+    pending: Pending,
+    is_offline: bool,
+) -> Result<Response, Refusal> {
+    // A provider keeps few refresh tokens for a person, so those of Studio's tabs would displace those of their agents. It would also
+    // show its consent page at each visit.
+    let is_offline = is_offline && !pending.terms.is_studio();
     let provider = Provider::of(exchange.app).await?;
     let (mut url, scope) = (provider.endpoint("authorization_endpoint")?, provider.scope(is_offline));
-    // Google keeps 100 refresh tokens for a person, so those of Studio's tabs would displace those of their agents.
-    let is_offline_at_google = provider.oidc.config.issuer == GOOGLE && is_offline && !pending.terms.is_studio();
+    let is_offline_at_google = provider.oidc.config.issuer == GOOGLE && is_offline;
     let (state, secrets) = (
         tokens::random()?,
         Secrets {
@@ -65,7 +72,7 @@ pub(super) async fn start(exchange: &Exchange<'_>, pending: Pending, is_offline:
         ])
         .extend_pairs(prompts.then_some(("prompt", "consent")))
         .extend_pairs(is_offline_at_google.then_some(("access_type", "offline")));
-    let context = format!("login {}", authorize::browser(exchange)?);
+    let context = format!("login {browser}");
     let login = Login(exchange.server.keys.seal(&context, &secrets)?);
     Stored::new(state, login, exchange.now().plus(SIGN_IN_TIME))
         .save(exchange.app, None)
@@ -90,7 +97,7 @@ pub(super) async fn callback(exchange: &Exchange<'_>) -> Result<Response, Refusa
         Ok(subject) => authorize::finish(exchange, &secrets.pending, subject).await,
         // A provider may list the scope, and refuse it to this client or this person.
         Err(refusal) if refusal.error == "invalid_scope" && secrets.asked_for_offline_access => {
-            start(exchange, secrets.pending, false).await
+            start(exchange, authorize::browser(exchange)?, secrets.pending, false).await
         }
         Err(refusal) if refusal.error == "invalid_scope" => Err(secrets.pending.refuse(denied(refusal.description))),
         Err(refusal) => Err(secrets.pending.refuse(refusal)),

@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use waggle_config::checked::sign_in::GOOGLE;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::KeyScopes;
 use waggle_domain::governance::audit::Chain;
@@ -158,8 +157,8 @@ fn age_max(server: &Server, grant: &Grant) -> i64 {
     let config = &server.config;
     millis(config.grant_age_max).min(match &grant.subject {
         Subject::Provider(account) if account.renewal.is_none() => {
-            // Studio asks Google for no refresh token, and must not outlast a check because of that.
-            if grant.terms.is_studio() && account.claims["iss"] == GOOGLE {
+            // Studio asks for no refresh token, and must not outlast a check because of that.
+            if grant.terms.is_studio() {
                 millis(config.recheck_interval + config.token_lifetime)
             } else {
                 UNCHECKED_AGE_MAX

@@ -38,6 +38,12 @@ pub(super) struct ListNodes {
     include_invalidated: bool,
     /// Leave the sections of documents out
     without_documents: bool,
+    /// Only what this person worded last, by ID
+    worded_by: Option<String>,
+    /// Only what was last changed at or after this time
+    updated_since: Option<Time>,
+    /// Only what was last changed before this time
+    updated_before: Option<Time>,
 }
 
 #[derive(Clone, Copy, Deserialize, JsonSchema)]
@@ -100,7 +106,8 @@ macro_rules! listing {
 
             async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
                 let $this = self;
-                read_page(cx, $page, $include_invalidated, &$lists).await
+                let lists = $lists;
+                read_page(cx, $page, $include_invalidated, &lists).await
             }
         }
     };
@@ -117,7 +124,7 @@ listing!(
         kinds: Vec::new(),
         node_types: Vec::new(),
         order: Order::Id,
-        filter: None
+        ..Selection::default()
     }]
 );
 listing!(
@@ -125,7 +132,7 @@ listing!(
     "List nodes",
     |input| input.page,
     input.include_invalidated,
-    [nodes(input.node_type, input.order, input.without_documents)]
+    [nodes(&input)]
 );
 listing!(
     ListEdges,
@@ -139,10 +146,7 @@ listing!(
     "List nodes, then edges",
     |input| input.nodes.page,
     input.nodes.include_invalidated,
-    [
-        nodes(input.nodes.node_type, input.nodes.order, input.nodes.without_documents),
-        edges(input.relationship)
-    ]
+    [nodes(&input.nodes), edges(input.relationship)]
 );
 
 #[derive(Deserialize, JsonSchema)]
@@ -164,13 +168,14 @@ impl Operation for FilterNodes {
         cx.require_format(FormatVersion::SEVENTH).await?;
         let selection = Selection {
             filter: Some(self.filters.into_wire()),
-            ..nodes(self.nodes.node_type, self.nodes.order, self.nodes.without_documents)
+            ..nodes(&self.nodes)
         };
         read_page(cx, self.nodes.page, self.nodes.include_invalidated, &[selection]).await
     }
 }
 
 /// What to list, and of which kinds; empty for all.
+#[derive(Default)]
 struct Selection {
     what: What,
     kinds: Vec<u32>,
@@ -179,16 +184,23 @@ struct Selection {
     filter: Option<wire::MemoryFilter>,
     /// Memories without documents, or turns without a session.
     is_narrowed: bool,
+    worded_by: Option<String>,
+    updated_since: Option<i64>,
+    updated_before: Option<i64>,
 }
 
-fn nodes(kinds: Option<Vec<NodeType>>, order: ListOrder, without_documents: bool) -> Selection {
+fn nodes(input: &ListNodes) -> Selection {
+    let kinds = input.node_type.clone().unwrap_or_default();
     Selection {
-        is_narrowed: without_documents,
+        is_narrowed: input.without_documents,
         what: What::Memories,
         filter: None,
-        kinds: NodeType::kinds(kinds.as_deref().unwrap_or_default()),
-        node_types: kinds.unwrap_or_default(),
-        order: match order {
+        kinds: NodeType::kinds(&kinds),
+        node_types: kinds,
+        worded_by: input.worded_by.clone().filter(|person| !person.is_empty()),
+        updated_since: input.updated_since.as_ref().map(|at| at.0),
+        updated_before: input.updated_before.as_ref().map(|at| at.0),
+        order: match input.order {
             ListOrder::Id => Order::Id,
             ListOrder::Newest => Order::Newest,
             ListOrder::Oldest => Order::Oldest,
@@ -198,12 +210,9 @@ fn nodes(kinds: Option<Vec<NodeType>>, order: ListOrder, without_documents: bool
 
 fn edges(kinds: Option<Vec<EdgeType>>) -> Selection {
     Selection {
-        is_narrowed: false,
         what: What::Links,
-        filter: None,
-        node_types: Vec::new(),
         kinds: kinds.into_iter().flatten().map(|kind| kind.0).collect(),
-        order: Order::Id,
+        ..Selection::default()
     }
 }
 
@@ -224,7 +233,11 @@ async fn read_page(
         transcripts: has(What::Turns).then(Vec::new),
         ..GraphPage::default()
     };
-    let authors = super::people::authors_of(cx, &cx.caller.tenant, input.person).await?;
+    let worded_by = lists.iter().find_map(|listed| listed.worded_by.clone());
+    if worded_by.is_some() && input.person.as_ref().is_some_and(|person| !person.is_empty()) {
+        return Err(Fault::validation("worded_by", "give either person or worded_by"));
+    }
+    let authors = super::people::authors_of(cx, &cx.caller.tenant, worded_by.or(input.person)).await?;
     let (scope, mut limit, mut next) = (input.scope.into_wire(), input.limit.0, None);
     for (
         list,
@@ -235,6 +248,9 @@ async fn read_page(
             order,
             filter,
             is_narrowed,
+            worded_by,
+            updated_since,
+            updated_before,
         },
     ) in (0..).zip(lists).skip(first.into())
     {
@@ -257,6 +273,9 @@ async fn read_page(
             hides_deleted: cx.caller.identity.is_viewer,
             without_documents: *is_narrowed && *what == What::Memories,
             without_session: *is_narrowed && *what == What::Turns,
+            by_last_wording: worded_by.is_some(),
+            updated_since: *updated_since,
+            updated_before: *updated_before,
         };
         let found = cx.send(request).await?;
         limit = limit.saturating_sub((found.memories.len() + found.links.len()) as u32);

@@ -11,6 +11,7 @@ import { Explore } from "./explore/Explore.tsx";
 import { Home } from "./home/Home.tsx";
 import { loadApprovals } from "./inbox/Approvals.tsx";
 import { Inbox } from "./inbox/Inbox.tsx";
+import { ResumeEdit } from "./inspector/ResumeEdit.tsx";
 import { Overview } from "./overview/Overview.tsx";
 import { ClaimKey } from "./people/ClaimKey.tsx";
 import { loadNames, loadPeople } from "./people/load.ts";
@@ -197,6 +198,7 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
                 {page === "overview" && <Overview />}
                 {page === "people" && <People ownId={me?.person?.id} canManage={canManage} managed={managed} />}
             </Shell>
+            <ResumeEdit />
             <Toast notice={toast} />
         </WorkspaceContext.Provider>
     );

@@ -1,10 +1,19 @@
 import type { ComponentChildren } from "preact";
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 import { hasStatus, setCredential } from "../api/client.ts";
+import { dropUnsaved } from "../inspector/drafts.ts";
 import { useAction, useLoad } from "../ui/async.ts";
 import { TextField } from "../ui/fields.tsx";
 import { ErrorNotice, Spinner } from "../ui/states.tsx";
-import { findProvider, finishSignIn, isGateway, startSignIn } from "./oidc.ts";
+import {
+    findProvider,
+    finishSignIn,
+    isGateway,
+    noteSignedIn,
+    signInUnasked,
+    startSignIn,
+    waitForClick,
+} from "./oidc.ts";
 import { Session } from "./session.ts";
 
 interface Props<T> {
@@ -54,6 +63,7 @@ export function SignIn<T>({ purpose, hint, identify, singleSignOn, children }: P
     const [state, setState] = useState<{ identity?: T; error?: unknown; restoring?: boolean }>({ restoring: true });
 
     const [invitation, setInvitation] = useState(takeInvitation);
+    const [mayLeave] = useState(!!singleSignOn && !invitation);
     useEffect(() => {
         const look = () => setInvitation((known) => takeInvitation() ?? known);
         addEventListener("hashchange", look);
@@ -71,19 +81,23 @@ export function SignIn<T>({ purpose, hint, identify, singleSignOn, children }: P
         async (next: Session) => {
             session.current?.forget();
             session.current = next;
+            const end = (why: string) => {
+                signOut(new Error(why));
+                if (next.isGrant) void signInUnasked();
+            };
             try {
                 if (!/^[!-~]+$/.test(await next.token()))
                     throw new Error("An API key has no spaces or special characters.");
                 setCredential(next);
                 const identity = await identify();
-                next.onRejected = () =>
-                    signOut(new Error("Your credential has expired or was revoked. Sign in again."));
+                next.onRejected = () => end("Your credential has expired or was revoked. Sign in again.");
                 next.keep();
+                noteSignedIn();
                 setState({ identity });
                 if (singleSignOn) next.share(signOut);
             } catch (error) {
                 setCredential(undefined);
-                if (hasStatus(error, 401)) signOut(new Error("The credential is invalid, expired or revoked."));
+                if (hasStatus(error, 401)) end("The credential is invalid, expired or revoked.");
                 else setState({ error });
             }
         },
@@ -99,12 +113,23 @@ export function SignIn<T>({ purpose, hint, identify, singleSignOn, children }: P
                     ? new Session(issued)
                     : (stored ?? (singleSignOn && (await Session.ofAnotherTab())));
                 if (next) await signIn(next);
-                else setState({});
+                else if (!mayLeave || !(await signInUnasked())) setState({});
             })
             .catch((error: unknown) => setState({ error }));
-    }, [signIn, singleSignOn]);
+    }, [signIn, singleSignOn, mayLeave]);
+
+    // Back from the provider, a browser may show this page as it left it.
+    useEffect(() => {
+        const show = (event: PageTransitionEvent) => {
+            if (event.persisted) setState((now) => ({ ...now, restoring: false }));
+        };
+        addEventListener("pageshow", show);
+        return () => removeEventListener("pageshow", show);
+    }, []);
 
     const leave = () => {
+        waitForClick();
+        dropUnsaved();
         signOut();
         session.current?.revoke().catch((error: unknown) => setState((now) => ({ ...now, error })));
     };
@@ -118,7 +143,7 @@ export function SignIn<T>({ purpose, hint, identify, singleSignOn, children }: P
                 <div class="card stack">
                     <img src="icon.svg" alt="" width={40} height={40} />
                     <div>
-                        <h1>Graph Studio</h1>
+                        <h1>Waggle</h1>
                         <p class="muted">{purpose}</p>
                     </div>
                     <ErrorNotice error={state.error} />

@@ -57,8 +57,39 @@ async function discover(provider: Provider) {
     return { server: await oauth.processDiscoveryResponse(issuer, response), options };
 }
 
+/** Set from a sign-out until the next click, so that no tab signs in by itself. */
+const WAITS_KEY = "waggle-waits";
+/** Set from an attempt without a click until it works, so that a failure or the Back button ends at the form. */
+const TRIED_KEY = "waggle-tried";
+
+export const waitForClick = () => localStorage.setItem(WAITS_KEY, "true");
+export const noteSignedIn = () => sessionStorage.removeItem(TRIED_KEY);
+
+/** Leaves for the gateway, which sends a known browser straight back. Returns whether it does. */
+export async function signInUnasked(): Promise<boolean> {
+    if (localStorage.getItem(WAITS_KEY) ?? sessionStorage.getItem(TRIED_KEY)) return false;
+    try {
+        const provider = await findProvider();
+        if (!provider || !isGateway(provider)) return false;
+        sessionStorage.setItem(TRIED_KEY, "true");
+        location.assign(await authorizationUrl(provider, "none"));
+        return true;
+    } catch {
+        // A click shows why.
+        return false;
+    }
+}
+
 /** With an invitation, this page fills in the gateway's form itself. */
 export async function startSignIn(provider: Provider, invitation?: string): Promise<void> {
+    // After a sign-out, somebody else may be at this browser. The gateway's page names the person, and lets another sign in.
+    const showsPage = invitation ?? (isGateway(provider) && localStorage.getItem(WAITS_KEY));
+    const url = await authorizationUrl(provider, showsPage ? "consent" : undefined);
+    localStorage.removeItem(WAITS_KEY);
+    location.assign(invitation ? await consent(url, invitation) : url);
+}
+
+async function authorizationUrl(provider: Provider, prompt?: string): Promise<URL> {
     if (isGateway(provider) && redirectUri() !== `${provider.issuer}/studio/`) {
         throw new Error(`This sign-in works only at ${provider.issuer}/studio/. Open Studio there, or use an API key.`);
     }
@@ -85,10 +116,11 @@ export async function startSignIn(provider: Provider, invitation?: string): Prom
         code_challenge: await oauth.calculatePKCECodeChallenge(attempt.verifier),
         code_challenge_method: "S256",
         resource: provider.resource,
+        prompt,
     };
     for (const [name, value] of Object.entries(parameters)) if (value) url.searchParams.set(name, value);
     sessionStorage.setItem(STORAGE_KEY, JSON.stringify(attempt));
-    location.assign(invitation ? await consent(url, invitation) : url);
+    return url;
 }
 
 /** Returns the address to which the gateway sends the browser back. */
@@ -116,6 +148,7 @@ export async function finishSignIn(): Promise<Tokens | undefined> {
     if (!provider || attempt?.state !== callback.get("state")) {
         throw new Error("This sign-in was not started in this tab. Sign in again.");
     }
+    if (isGateway(provider) && callback.get("error") === "login_required") return undefined;
     const { server, options } = await discover(provider);
     const client = { client_id: provider.client_id };
     try {

@@ -36,6 +36,11 @@ export class Session {
         private readonly mayStore = true,
     ) {}
 
+    /** Whether the gateway's sign-in issued it, and could issue another. */
+    get isGrant(): boolean {
+        return this.tokens.access.startsWith("wga_");
+    }
+
     static restore(): Session | undefined {
         const access = sessionStorage.getItem(ACCESS_KEY);
         const renewal = JSON.parse(sessionStorage.getItem(RENEWAL_KEY) ?? "null") as Tokens["renewal"] | null;
@@ -130,6 +135,6 @@ export class Session {
     /** Signs the other tabs out, and ends the grant if the gateway issued the token. */
     async revoke(): Promise<void> {
         signOutEverywhere(this.id);
-        if (this.tokens.access.startsWith("wga_")) await revokeGrant(this.tokens.access);
+        if (this.isGrant) await revokeGrant(this.tokens.access);
     }
 }

@@ -40,6 +40,9 @@ export function BulkDialog({ action, memories, onClose }: Props) {
         return patiently(() => request("PATCH", memoryPath(memory.id), { headers, body }));
     };
     const eligible = memories.filter(({ state }) => action === "delete" || state === "current");
+    // A note that replaced another goes first, so that the one before it is current again.
+    const storedAt = (memory: FullMemory) => Date.parse(memory.created_at ?? memory.updated_at);
+    eligible.sort((a, b) => storedAt(b) - storedAt(a) || b.id.localeCompare(a.id));
     const submit = async () => {
         const applied: string[] = [];
         let held = 0;
@@ -58,7 +61,7 @@ export function BulkDialog({ action, memories, onClose }: Props) {
         } finally {
             setProgress(undefined);
             const undo = async () => {
-                if (action === "delete") await restoreEach(applied);
+                if (action === "delete") await restoreEach(applied.toReversed());
                 else for (const id of applied) await patiently(() => reopen(id));
             };
             const message = `${done} ${countMemories(applied.length)}.${held ? ` ${held} wait for approval.` : ""}`;

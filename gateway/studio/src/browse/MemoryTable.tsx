@@ -18,6 +18,12 @@ interface Props {
     onSelect?: (ids: string[]) => void;
 }
 
+/** Whoever worded it last, as the filter has it. */
+function Writer({ memory: { author, updated_by, person } }: { memory: FullMemory }) {
+    if (updated_by && updated_by !== author) return <Author id={updated_by} />;
+    return author ? <Author id={author} person={person} /> : null;
+}
+
 export function MemoryTable({ memories, opened, selected = [], onSelect }: Props) {
     const { project } = useWorkspace();
     const toggle = (id: string) =>
@@ -45,15 +51,12 @@ export function MemoryTable({ memories, opened, selected = [], onSelect }: Props
                         </a>
                         <MemoryBadges memory={memory} withProject={!project} />
                         <small class="on-phone">
-                            {memory.author && (
-                                <>
-                                    <Author id={memory.author} person={memory.person} /> ·{" "}
-                                </>
-                            )}
-                            {formatDate(memory.created_at ?? memory.updated_at)}
+                            <Writer memory={memory} /> · {formatDate(memory.created_at ?? memory.updated_at)}
                         </small>
                     </td>
-                    <td class="muted">{memory.author && <Author id={memory.author} person={memory.person} />}</td>
+                    <td class="muted">
+                        <Writer memory={memory} />
+                    </td>
                     <td class="muted date">{formatDate(memory.created_at ?? memory.updated_at)}</td>
                     <td class="menu-cell">
                         <NoteMenu id={memory.id} project={memory.project} text={memory.content} />

@@ -2,6 +2,7 @@
 import { useState } from "preact/hooks";
 import { hasStatus, memoryPath, request } from "../api/client.ts";
 import type { FullMemory } from "../api/types.ts";
+import { AlsoSaid } from "../inspector/AlsoSaid.tsx";
 import { deleteTurn } from "../inspector/DeleteTurns.tsx";
 import { EditMemory } from "../inspector/EditMemory.tsx";
 import { isEndUser, useMayWrite } from "../project/names.ts";
@@ -85,6 +86,7 @@ export function NoteMenu({ id, project, text, isSection, more = [] }: Props) {
                     <p class="turn text">{shorten(text, 200)}</p>
                     <p>Agents no longer get it.</p>
                     <UndoNote projects={[project]} />
+                    {!isSection && <AlsoSaid id={id} text={text} />}
                 </FormDialog>
             )}
         </>

@@ -3,7 +3,7 @@ import { useCallback, useState } from "preact/hooks";
 import { patiently, request } from "../api/client.ts";
 import type { FullMemory, GraphPage, MemoryType } from "../api/types.ts";
 import { EVERYWHERE } from "../context/load.ts";
-import { TypeChips } from "../explore/filters.tsx";
+import { KindFilter } from "../explore/filters.tsx";
 import { CreateMemory } from "../inspector/CreateMemory.tsx";
 import { AuthorFilter } from "../people/AuthorFilter.tsx";
 import { AddLine } from "../project/AddLine.tsx";
@@ -28,9 +28,28 @@ interface Query {
     types: MemoryType[];
     closed: boolean;
     newestFirst: boolean;
+    /** The first and the last day on which a note was last changed, as a date input gives them. Empty for no limit. */
+    from: string;
+    to: string;
 }
 
-const NEWEST: Query = { types: [], closed: false, newestFirst: true };
+const NEWEST: Query = { types: [], closed: false, newestFirst: true, from: "", to: "" };
+
+function DayFilter({ label, value, onChange }: { label: string; value: string; onChange: (day: string) => void }) {
+    return (
+        <label class="check">
+            {label}
+            <input type="date" value={value} onChange={({ currentTarget }) => onChange(currentTarget.value)} />
+        </label>
+    );
+}
+
+/** In the reader's time zone. */
+function startOf(day: string, daysLater = 0): string | undefined {
+    const start = new Date(`${day}T00:00`);
+    start.setDate(start.getDate() + daysLater);
+    return Number.isNaN(start.getTime()) ? undefined : start.toISOString();
+}
 
 /** `opened` is the note in the inspector. */
 export function Notes({ opened, preview }: { opened?: string; preview?: Preview }) {
@@ -52,12 +71,20 @@ export function Notes({ opened, preview }: { opened?: string; preview?: Preview 
             ) : (
                 <>
                     <div class="row between">
-                        <TypeChips types={query.types} onChange={(types) => setQuery({ ...query, types })} />
+                        <div class="row">
+                            <KindFilter types={query.types} onChange={(types) => setQuery({ ...query, types })} />
+                            <AuthorFilter />
+                            <DayFilter
+                                label="Changed from"
+                                value={query.from}
+                                onChange={(from) => setQuery({ ...query, from })}
+                            />
+                            <DayFilter label="until" value={query.to} onChange={(to) => setQuery({ ...query, to })} />
+                        </div>
                         <div class="row">
                             <Checkbox value={query.closed} onChange={(closed) => setQuery({ ...query, closed })}>
                                 Include closed
                             </Checkbox>
-                            <AuthorFilter />
                             <select
                                 aria-label="Order"
                                 onChange={({ currentTarget }) =>
@@ -98,10 +125,17 @@ function Newest({ opened, preview }: { opened?: string; preview: Preview }) {
     );
 }
 
-async function loadPage(project: string, person: string, { types, closed, newestFirst }: Query, cursor?: string) {
+async function loadPage(
+    project: string,
+    person: string,
+    { types, closed, newestFirst, from, to }: Query,
+    cursor?: string,
+) {
     const filter = {
         project,
-        person,
+        worded_by: person,
+        updated_since: startOf(from),
+        updated_before: startOf(to, 1),
         node_type: types.join(),
         include_invalidated: closed,
         without_documents: true,
@@ -130,7 +164,9 @@ async function loadMatching(project: string, person: string, query: Query): Prom
         all.push(...page.memories);
         cursor = page.cursor;
         if (all.length > MATCHING_MAX)
-            throw new Error(`More than ${count(MATCHING_MAX, "note")} match. Choose an author or a type first.`);
+            throw new Error(
+                `More than ${count(MATCHING_MAX, "note")} match. Choose an author, a kind or a date first.`,
+            );
     } while (cursor);
     return all;
 }
@@ -226,7 +262,7 @@ function Pages({ query, opened }: { query: Query; opened?: string }) {
                         />
                     ) : cursor ? (
                         <Empty title="Nothing on this page matches; there are more" />
-                    ) : query.types.length || shown.length ? (
+                    ) : query.types.length || query.from || query.to || shown.length ? (
                         <Empty title="No more notes match" />
                     ) : authorFilter ? (
                         <Empty title="No notes by this author" />

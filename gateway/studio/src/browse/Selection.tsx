@@ -20,7 +20,7 @@ export function Selection({ id }: { id: string }) {
     const close = () => navigate(toMemory());
     useShortcut("Escape", close);
     return (
-        <section class="inspector" aria-label="Inspector">
+        <section class="inspector reading" aria-label="Inspector">
             <IconButton icon="close" label="Close inspector" onClick={close} />
             <MemoryInspector id={id} candidates={graph?.memories ?? []} onExpand={showInGraph}>
                 {graph && graph.memories.length > 1 && (

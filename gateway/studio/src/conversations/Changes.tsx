@@ -4,7 +4,8 @@ import { memoryPath, PAGE_BUDGET, request, tool } from "../api/client.ts";
 import type { FullMemory, Schemas } from "../api/types.ts";
 import { Decisions } from "../context/Lines.tsx";
 import { EVERYWHERE, reopen } from "../context/load.ts";
-import { partsOf, useMayWrite } from "../project/names.ts";
+import { shortLabelOf, useMayWrite } from "../project/names.ts";
+import { loadPage as loadTrash } from "../trash/load.ts";
 import { Age } from "../ui/Age.tsx";
 import { useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
@@ -64,7 +65,7 @@ function Item({ change, isLatest }: { change: Change; isLatest: boolean }) {
                         <Author id={author} /> {verbOf(change, isLatest)} · <Age time={timestamp} />
                     </span>
                     {line?.project !== project && (
-                        <span class="project">{partsOf(line?.project ?? EVERYWHERE).name}</span>
+                        <span class="project">{shortLabelOf(line?.project ?? EVERYWHERE)}</span>
                     )}
                 </span>
                 {hasEnded && successor && (
@@ -101,7 +102,7 @@ function Run({ change: { line, author = "", timestamp, project = "", count: leng
                     <span>
                         <Author id={author} /> {what} · <Age time={timestamp} />
                     </span>
-                    <span class="project">{partsOf(project || EVERYWHERE).name}</span>
+                    <span class="project">{shortLabelOf(project || EVERYWHERE)}</span>
                 </span>
                 <a href={href(target)}>
                     {line
@@ -130,7 +131,7 @@ function Fold({
                     <span>
                         <Author id={author} /> changed {count(length, "note")} · <Age time={timestamp} />
                     </span>
-                    <span class="project">{partsOf(project || EVERYWHERE).name}</span>
+                    <span class="project">{shortLabelOf(project || EVERYWHERE)}</span>
                 </span>
                 <details onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
                     <summary>
@@ -165,6 +166,17 @@ function withoutRepeats(items: Change[]): Change[] {
     });
 }
 
+/** Somebody's trash has only what they wrote or deleted, so a link to it would lead the others to nothing. */
+async function withoutOthersDeletions(items: Change[]): Promise<Change[]> {
+    const isDeletion = (change: Change) => !!change.count && !change.line && !change.folded_since;
+    const deleters = new Set<string>();
+    for (const project of new Set(items.filter(isDeletion).map((change) => change.project ?? ""))) {
+        const trash = await loadTrash(project).catch(() => undefined);
+        for (const item of trash?.items ?? []) deleters.add(`${project} ${item.deleted_by}`);
+    }
+    return items.filter((change) => !isDeletion(change) || deleters.has(`${change.project ?? ""} ${change.author}`));
+}
+
 interface Within {
     project: string;
     author: string;
@@ -186,8 +198,8 @@ export function Changes({ limit, within }: { limit: number; within?: Within }) {
             limit,
             token_budget: PAGE_BUDGET,
         });
-        return withoutRepeats(items);
-    }, [project, author, since, until, limit]);
+        return withoutRepeats(workspace.canApprove ? items : await withoutOthersDeletions(items));
+    }, [project, author, since, until, limit, workspace.canApprove]);
     return (
         <Await value={useLoad(load, workspace.revision)}>
             {(items) =>

@@ -4,7 +4,7 @@ import { hasStatus } from "../api/client.ts";
 import { Part, ShowAll, type Preview } from "../browse/Part.tsx";
 import { deleteConversation, deleteTurn, EFFECTS, SitesNote } from "../inspector/DeleteTurns.tsx";
 import { AuthorFilter } from "../people/AuthorFilter.tsx";
-import { isEndUser, partsOf, useMayWrite } from "../project/names.ts";
+import { isEndUser, shortLabelOf, useMayWrite } from "../project/names.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
 import { useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
@@ -123,7 +123,7 @@ function Row({ chat, page }: { chat: Chat; page: string }) {
                     {chat.author && <Author id={chat.author} person={chat.person} />}
                     {chat.time && <span class="project">{formatTime(chat.time)}</span>}
                     <span class="project">{count(chat.length, "message")}</span>
-                    {!project && chat.project && <span class="project">{partsOf(chat.project).name}</span>}
+                    {!project && chat.project && <span class="project">{shortLabelOf(chat.project)}</span>}
                 </span>
             </div>
             <Menu

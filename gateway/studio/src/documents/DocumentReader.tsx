@@ -4,13 +4,14 @@ import type { Schemas } from "../api/types.ts";
 import { NoteMenu } from "../browse/NoteMenu.tsx";
 import { useMayWrite } from "../project/names.ts";
 import { useLoad } from "../ui/async.ts";
-import { Markdown } from "../ui/Markdown.tsx";
-import { href, navigate, toMemory, type Route } from "../ui/route.ts";
+import { Markdown, PageLinks } from "../ui/Markdown.tsx";
+import { href, navigate, toDocument, toMemory, type Route } from "../ui/route.ts";
 import { Await, Empty } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { loadSections, pagesOf, UPLOADS, type Page } from "./api.ts";
 import { DeletePage, PageFacts } from "./Documents.tsx";
 import { DropArea } from "./DropArea.tsx";
+import { linkedPath } from "./links.ts";
 import { bodyOf, headingsOf } from "./sections.ts";
 import { useUploads } from "./Upload.tsx";
 
@@ -75,6 +76,15 @@ export function DocumentReader({ source, label, back }: { source: string; label:
         revision,
     );
     const page = loaded.data?.page;
+    const hasLinks = !!loaded.data?.sections.some(({ content }) => content.includes("]("));
+    const neighbours = useLoad(
+        useCallback(async () => (hasLinks ? pagesOf(project, source) : []), [project, source, hasLinks]),
+    );
+    const paths = neighbours.data?.map(({ path }) => path) ?? [];
+    const linkTo = (address: string) => {
+        const path = page && linkedPath(address, page.path, paths);
+        return path && href(toDocument(project, source, path));
+    };
     const soughtAt = loaded.data?.sections.findIndex((section) => section.label === label);
     return (
         <DropArea onDrop={mayReplace && page ? (files) => uploads.send(files, page) : undefined}>
@@ -98,7 +108,7 @@ export function DocumentReader({ source, label, back }: { source: string; label:
             <Await value={loaded}>
                 {(found) =>
                     found ? (
-                        <>
+                        <PageLinks.Provider value={linkTo}>
                             <PageFacts page={found.page} withPath={!!found.page.title} />
                             {source !== UPLOADS && (
                                 <p class="notice">
@@ -118,7 +128,7 @@ export function DocumentReader({ source, label, back }: { source: string; label:
                                     />
                                 ))}
                             </ol>
-                        </>
+                        </PageLinks.Provider>
                     ) : (
                         <Empty title="This document is not here">It may have been renamed or deleted.</Empty>
                     )

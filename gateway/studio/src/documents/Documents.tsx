@@ -1,6 +1,6 @@
 import { useCallback, useState } from "preact/hooks";
 import { Part, ShowAll, type Preview } from "../browse/Part.tsx";
-import { partsOf, useMayAdd, useMayWrite } from "../project/names.ts";
+import { shortLabelOf, useMayAdd, useMayWrite } from "../project/names.ts";
 import { restoreBatch } from "../trash/load.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
 import { useLoad } from "../ui/async.ts";
@@ -16,6 +16,7 @@ import { Await } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { loadPages, removePage, UPLOADS, type Page } from "./api.ts";
 import { DropArea } from "./DropArea.tsx";
+import { PageTree } from "./PageTree.tsx";
 import { useUploads } from "./Upload.tsx";
 
 const PAGE_SIZE = 50;
@@ -36,6 +37,18 @@ export function Documents({ preview }: { preview?: Preview }) {
         `${path} ${title}`.toLowerCase().includes(filter.toLowerCase()),
     );
     const { shown, ...pager } = usePaged(matching, preview?.limit ?? PAGE_SIZE);
+    const isTree = !preview && !filter && !!project && all.some(({ path }) => path.includes("/"));
+    const row = (page: Page) => (
+        <li key={JSON.stringify([page.project, page.source, page.key])}>
+            <div>
+                <a class="title" href={href(toDocument(page.project, page.source, page.path))}>
+                    {page.title ?? (isTree ? page.path.split("/").at(-1) : page.path)}
+                </a>
+                {!isTree && <PageFacts page={page} withPath={!!page.title} withProject={!project} />}
+            </div>
+            {mayWrite(page.project) && <PageMenu page={page} onReplace={uploads.choose} onDelete={setDeleting} />}
+        </li>
+    );
     const actions = (
         <>
             {!preview && all.length > 0 && (
@@ -60,32 +73,14 @@ export function Documents({ preview }: { preview?: Preview }) {
                 <Await value={loaded}>
                     {({ isCut }) => (
                         <>
-                            {!preview && all.length > 0 && (
+                            {!preview && !isTree && all.length > 0 && (
                                 <Pager {...pager}>{count(matching.length, "document")}</Pager>
                             )}
                             {isCut && <p class="notice">Some sources are not listed. Search finds their pages.</p>}
-                            {shown.length > 0 && (
+                            {isTree && <PageTree pages={all} row={row} />}
+                            {!isTree && shown.length > 0 && (
                                 <ul class="card lines" aria-label="Documents">
-                                    {shown.map((page) => (
-                                        <li key={JSON.stringify([page.project, page.source, page.key])}>
-                                            <div>
-                                                <a
-                                                    class="title"
-                                                    href={href(toDocument(page.project, page.source, page.path))}
-                                                >
-                                                    {page.title ?? page.path}
-                                                </a>
-                                                <PageFacts page={page} withPath={!!page.title} withProject={!project} />
-                                            </div>
-                                            {mayWrite(page.project) && (
-                                                <PageMenu
-                                                    page={page}
-                                                    onReplace={uploads.choose}
-                                                    onDelete={setDeleting}
-                                                />
-                                            )}
-                                        </li>
-                                    ))}
+                                    {shown.map(row)}
                                 </ul>
                             )}
                             {preview && pager.next && (
@@ -122,7 +117,7 @@ export function PageFacts({ page, withPath, withProject }: { page: Page; withPat
                 )}
             </span>
             {page.date && <span class="project">{formatDate(page.date)}</span>}
-            {withProject && <span class="project">{partsOf(page.project).name}</span>}
+            {withProject && <span class="project">{shortLabelOf(page.project)}</span>}
             {page.status && <span class="badge">{page.status}</span>}
         </span>
     );

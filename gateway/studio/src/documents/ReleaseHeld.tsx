@@ -26,7 +26,7 @@ export function ReleaseHeld({ name, held, onRelease, onClose }: Props) {
         <FormDialog title={title} submit="Store it" onSubmit={onRelease} onClose={onClose}>
             <p>
                 {held.needs_administrator && "Check that it has nothing that was erased. "}
-                {held.keeps_page && "Corrections that cannot be found again end."}
+                {held.reason === "other_reader" && "Corrections that cannot be found again end."}
             </p>
             {text}
         </FormDialog>

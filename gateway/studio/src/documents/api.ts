@@ -97,7 +97,10 @@ export async function upload(project: string, file: File, replaced?: Page, relea
     if (page.is_draft) throw new Error("It is marked as a draft, so nothing of it was stored.");
     const held = page.held?.released ? undefined : (page.held ?? undefined);
     if (held?.keeps_page) {
-        const why = "It was read differently before, and what was corrected or erased in it cannot be found again.";
+        const why =
+            held.reason === "may_be_erased"
+                ? "Its new text may be what somebody has erased."
+                : "It was read differently before, and what was corrected or erased in it cannot be found again.";
         return { notes: ["The stored document stays as it is.", why], held };
     }
     // Only now, so that a file that cannot be read costs nothing.

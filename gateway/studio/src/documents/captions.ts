@@ -1,8 +1,6 @@
 // Reads a meeting's WebVTT file as what each speaker said.
 import { asLine, escaped } from "./markdown.ts";
 
-/** After this, the next sentence starts a paragraph with the speaker's name, so that each section has one. */
-const PARAGRAPH_LENGTH = 500;
 /** Zoom writes a name and a colon before the words. */
 const NAMED = /^(.{1,80}?): (.*)$/;
 const ENTITIES: Record<string, string> = {
@@ -53,8 +51,7 @@ export function captionsAsMarkdown(file: string): string {
     for (const cue of cues) {
         const [, speaker = cue.speaker, text = cue.text] = (hasNames && !cue.speaker && NAMED.exec(cue.text)) || [];
         const last = turns.at(-1);
-        const limit = (/[.?!。？！]$/.test(last?.text ?? "") ? 1 : 2) * PARAGRAPH_LENGTH;
-        if (last?.speaker === speaker && last.text.length < limit) last.text += ` ${text}`;
+        if (last?.speaker === speaker) last.text += ` ${text}`;
         else turns.push({ speaker, text });
     }
     return `${turns.map(({ speaker, text }) => asLine(escaped(speaker ? `${speaker}: ${text}` : text))).join("\n\n")}\n`;

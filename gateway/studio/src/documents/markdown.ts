@@ -1,4 +1,5 @@
 // Writes text and tables as the command line's converter does (convert/src/write.rs). Both are tested on the same files.
+import { type Cell, filled, separate, withJoinedHeader } from "./header.ts";
 
 /** Between the lines of a cell. With only a space, 120 above 150 would read as one number. */
 export const BREAK_IN_CELL = "<br>";
@@ -12,14 +13,6 @@ export const escaped = (text: string) =>
 /** A line of a paragraph, which must not start a heading, a quotation, an underline or a link's definition. */
 export const asLine = (line: string) => line.replace(/^([#>|]|[-=+]+$|\[(?!.*\]\().*\]:)/, "\\$&");
 
-/** A merged cell is the same object in each of its places. */
-export interface Cell {
-    text: string;
-}
-
-const filled = (row: Cell[]) => [...new Set(row)].filter((cell) => cell.text);
-const hasDigits = (row: Cell[]) => row.some((cell) => /\p{N}/u.test(cell.text));
-
 /** Leaves out the columns that are empty, or only continue the cells of an earlier one. */
 function withoutIdleColumns(rows: Cell[][]): Cell[][] {
     const kept: Cell[][] = rows.map(() => []);
@@ -29,16 +22,6 @@ function withoutIdleColumns(rows: Cell[][]): Cell[][] {
         for (const [at, row] of rows.entries()) kept[at]?.push(row[column] ?? { text: "" });
     }
     return kept;
-}
-
-/** Whether the second row divides a merged cell of the first, as "Low" and "High" do below "Price". */
-function divides(header: Cell[], next: Cell[]): boolean {
-    const isDivided = next.some(
-        (cell, at) => at > 0 && header[at] === header[at - 1] && cell !== next[at - 1] && cell.text,
-    );
-    const reachesDown = header.some((cell, at) => cell === next[at]);
-    const hasCorner = reachesDown || !header[0]?.text || !next[0]?.text;
-    return isDivided && (hasCorner || !hasDigits(next));
 }
 
 function line(row: Cell[]): string {
@@ -51,22 +34,14 @@ function line(row: Cell[]): string {
     return written;
 }
 
-const isBold = (row: Cell[] = []) =>
-    filled(row).length > 1 && filled(row).every(({ text }) => /^\*\*.*\*\*$/.test(text));
-
-/** A long form repeats its header with another title, in bold as the first one is. The rows below belong to that one. */
 export function table(grid: Cell[][]): string {
-    const tables: Cell[][][] = [[]];
+    const rows: Cell[][] = [];
     for (const row of grid) {
-        const rows = tables.at(-1) ?? [];
         // A row that only continues the cells above it says nothing new.
-        if (row.every((cell, at) => !cell.text || cell === rows.at(-1)?.[at])) continue;
-        // A bold row of totals repeats no cell of the header.
-        const repeats = (first: Cell, at: number) => !!first.text && first.text === row[at]?.text && first !== row[at];
-        if (isBold(row) && !isBold(rows.at(-1)) && rows.find(isBold)?.some(repeats)) tables.push([row]);
-        else rows.push(row);
+        const continues = filled(row).length && row.every((cell, at) => !cell.text || cell === rows.at(-1)?.[at]);
+        if (!continues) rows.push(row);
     }
-    return tables.map(withOneHeader).join("\n\n");
+    return separate(rows).map(withOneHeader).filter(Boolean).join("\n\n");
 }
 
 /** The rows of one text each at its top become paragraphs, so that the first row below them is the header. */
@@ -78,16 +53,7 @@ function withOneHeader(grid: Cell[][]): string {
         if (!corner?.text && others.every((cell) => cell.text) && filled(rows[1] ?? []).length > 1) break;
         paragraphs.push(asLine(filled(rows.shift() ?? [])[0]?.text ?? ""));
     }
-    rows = withoutIdleColumns(rows);
-    while (rows[0] && rows[1] && rows.length > 2 && divides(rows[0], rows[1])) {
-        const [upper = [], lower = []] = rows;
-        const joined = lower.map((cell, at) => ({
-            text: filled([upper[at] ?? cell, cell])
-                .map(({ text }) => text)
-                .join(": "),
-        }));
-        rows.splice(0, 2, joined);
-    }
+    rows = withJoinedHeader(withoutIdleColumns(rows));
     if (rows[0])
         paragraphs.push(
             rows

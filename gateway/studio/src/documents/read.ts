@@ -19,10 +19,10 @@ const OTHER_FILES = ["pptx", "xlsx", "odt", "html", "htm"];
 
 /** The server compares these with a page's last import. Raise a number whenever that converter's output changes. */
 const READERS = new Map([
-    ["docx", "Studio's Word reader 2"],
+    ["docx", "Studio's Word reader 3"],
     ["pdf", "Studio's PDF reader 2"],
-    ["csv", "Studio's CSV reader 1"],
-    ["vtt", "Studio's reader of captions 1"],
+    ["csv", "Studio's CSV reader 2"],
+    ["vtt", "Studio's reader of captions 2"],
 ]);
 
 const extensionOf = (file: File) => /\.([^.]+)$/.exec(file.name)?.[1]?.toLowerCase() ?? "";

@@ -1,7 +1,7 @@
 import type { Memory, MemoryType } from "../api/types.ts";
 import { MEMORY_TYPES, merge, typeOf, type Graph } from "../graph/model.ts";
-import { TypeBadge } from "../ui/badges.tsx";
 import { Checkbox } from "../ui/fields.tsx";
+import { capitalize } from "../ui/format.ts";
 
 export interface Filters {
     /** Empty selects every type. */
@@ -32,24 +32,29 @@ export function applyFilters(graph: Graph, filters: Filters, asOf: number | unde
     });
 }
 
-export function TypeChips({ types, onChange }: { types: MemoryType[]; onChange: (types: MemoryType[]) => void }) {
-    const toggle = (type: MemoryType) =>
-        onChange(types.includes(type) ? types.filter((other) => other !== type) : [...types, type]);
+export function KindFilter({ types, onChange }: { types: MemoryType[]; onChange: (types: MemoryType[]) => void }) {
+    const kinds = Object.keys(MEMORY_TYPES) as MemoryType[];
     return (
-        <div class="chips" role="group" aria-label="Show only these types">
-            {(Object.keys(MEMORY_TYPES) as MemoryType[]).map((type) => (
-                <button key={type} type="button" aria-pressed={types.includes(type)} onClick={() => toggle(type)}>
-                    <TypeBadge type={type} />
-                </button>
+        <select
+            class="filter"
+            aria-label="Kind"
+            value={types[0] ?? ""}
+            onChange={({ currentTarget }) => onChange(kinds.filter((kind) => kind === currentTarget.value))}
+        >
+            <option value="">All kinds</option>
+            {kinds.map((kind) => (
+                <option key={kind} value={kind}>
+                    {capitalize(kind)}
+                </option>
             ))}
-        </div>
+        </select>
     );
 }
 
 export function FilterBar({ filters, onChange }: { filters: Filters; onChange: (filters: Filters) => void }) {
     return (
         <div class="filters">
-            <TypeChips types={filters.types} onChange={(types) => onChange({ ...filters, types })} />
+            <KindFilter types={filters.types} onChange={(types) => onChange({ ...filters, types })} />
             <div class="row">
                 <Checkbox value={filters.weakLinks} onChange={(weakLinks) => onChange({ ...filters, weakLinks })}>
                     Weak links

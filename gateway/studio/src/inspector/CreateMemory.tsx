@@ -7,14 +7,21 @@ import { SelectField, TextField } from "../ui/fields.tsx";
 import { PERSONAL, projectName, shorten, splitTags } from "../ui/format.ts";
 import { navigate, toMemory } from "../ui/route.ts";
 import { useWorkspace } from "../workspace.ts";
+import { type Unsaved, useKept } from "./drafts.ts";
 
-export function CreateMemory({ onClose }: { onClose: () => void }) {
+interface Props {
+    unsaved?: Extract<Unsaved, { created: unknown }>["created"];
+    onClose: () => void;
+}
+
+export function CreateMemory({ unsaved, onClose: close }: Props) {
     const workspace = useWorkspace();
-    const [content, setContent] = useState("");
-    const [label, setLabel] = useState("");
-    const [type, setType] = useState<MemoryType>("fact");
-    const [project, setProject] = useState(workspace.project);
-    const [tags, setTags] = useState("");
+    const [content, setContent] = useState(unsaved?.content ?? "");
+    const [label, setLabel] = useState(unsaved?.label ?? "");
+    const [type, setType] = useState<MemoryType>(unsaved?.type ?? "fact");
+    const [project, setProject] = useState(unsaved?.project ?? workspace.project);
+    const [tags, setTags] = useState(unsaved?.tags ?? "");
+    const onClose = useKept(content ? { created: { content, label, type, project, tags } } : undefined, close);
     const isPersonal = PERSONAL.test(workspace.project);
 
     const create = async () => {

@@ -7,6 +7,7 @@ import { Facts } from "../ui/Facts.tsx";
 import { TextField } from "../ui/fields.tsx";
 import { formatTime, shorten, splitTags, toLocalInput } from "../ui/format.ts";
 import { useWorkspace } from "../workspace.ts";
+import { useKept } from "./drafts.ts";
 
 const LABELS = { content: "Content", label: "Label", tags: "Tags", valid_from: "Valid from", valid_to: "Valid until" };
 
@@ -36,12 +37,19 @@ export async function revert(memory: FullMemory, { content, label }: { content: 
     await request("PATCH", memoryPath(memory.id), { body });
 }
 
-export function EditMemory({ memory, onClose }: { memory: FullMemory; onClose: () => void }) {
+interface Props {
+    memory: FullMemory;
+    unsaved?: Partial<Draft>;
+    onClose: () => void;
+}
+
+export function EditMemory({ memory, unsaved = {}, onClose: close }: Props) {
     const { changed } = useWorkspace();
     const [original] = useState(memory);
     /** The newer version that a save ran into. */
     const [theirs, setTheirs] = useState<FullMemory>();
-    const [edits, setEdits] = useState<Partial<Draft>>({});
+    const [edits, setEdits] = useState(unsaved);
+    const onClose = useKept(Object.keys(edits).length ? { memory: original, edits } : undefined, close);
     const [reason, setReason] = useState("");
     const base = theirs ?? original;
     // A label that only repeats the content follows it, or it would keep showing the old statement.

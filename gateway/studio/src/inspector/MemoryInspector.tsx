@@ -2,19 +2,22 @@ import type { ComponentChildren } from "preact";
 import { useCallback, useState } from "preact/hooks";
 import { ApiError, memoryPath, PAGE_BUDGET, request, tool } from "../api/client.ts";
 import type { FullMemory, Link, Memory } from "../api/types.ts";
-import { hasOwnLabel, isOpenConflict, merge, titleOf } from "../graph/model.ts";
+import { hasOwnLabel, isOpenConflict, merge, titleOf, typeOf } from "../graph/model.ts";
 import { useMayWrite } from "../project/names.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
 import { fetchPages, useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
-import { MemoryBadges } from "../ui/badges.tsx";
+import { StateBadges } from "../ui/badges.tsx";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { Facts } from "../ui/Facts.tsx";
-import { count, formatTime, shorten, words } from "../ui/format.ts";
+import { count, formatDate, formatTime, labelOf, shorten, words } from "../ui/format.ts";
+import { NoteText } from "../ui/NoteText.tsx";
 import { href, navigate, toLink, toMemory } from "../ui/route.ts";
+import { CopyButton } from "../ui/Secret.tsx";
 import { useShortcut } from "../ui/shortcut.ts";
 import { Await, Empty } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
+import { AlsoSaid } from "./AlsoSaid.tsx";
 import { CreateLink } from "./CreateLink.tsx";
 import { EditMemory } from "./EditMemory.tsx";
 import { Evidence } from "./Evidence.tsx";
@@ -67,44 +70,48 @@ export function MemoryInspector({ id, children, ...props }: Props & { children?:
                     </Empty>
                 ) : (
                     <>
-                        <MemoryBadges memory={memory} />
-                        <h2 class="text">
-                            {hasOwnLabel(memory) || memory.content.length > 200 ? memory.label : memory.content}
-                        </h2>
-                        {(hasOwnLabel(memory) || memory.content.length > 200) && <p class="text">{memory.content}</p>}
-                        <Actions memory={memory} reload={history.reload} {...props} />
-                        <h3>Evidence</h3>
-                        <Evidence memory={memory} />
-                        <h3>Links</h3>
-                        <Links id={memory.id} links={links} related={related} />
-                        {children}
-                        <h3>Details</h3>
-                        <Facts
-                            items={{
-                                Confidence: memory.confidence,
-                                "Valid from": memory.valid_from && formatTime(memory.valid_from),
-                                "Valid until": memory.valid_to && formatTime(memory.valid_to),
-                                "Replaced by": memory.superseded_by && (
-                                    <a href={href(toMemory(memory.superseded_by))}>
-                                        {titleIn(related, memory.superseded_by)}
-                                    </a>
-                                ),
-                                Due: memory.due && formatTime(memory.due),
-                                Author: memory.author && <Author id={memory.author} person={memory.person} />,
-                                "Origin site": memory.origin_site ?? "This site",
-                                Agent: memory.agent_id,
-                                Session: memory.session_id,
-                                Tags: memory.tags?.join(", "),
-                                "Also found by":
-                                    aliases.length > 0 && aliases.map(({ text }) => <p key={text}>{text}</p>),
-                                Prompt: memory.source_prompt,
-                                Metadata: memory.metadata && <code>{JSON.stringify(memory.metadata)}</code>,
-                                ID: <code>{memory.id}</code>,
-                            }}
-                        />
-                        <h3>Versions</h3>
-                        <Versions memory={memory} versions={versions} />
-                        {truncated && <p class="notice">This memory has more links or versions than are shown.</p>}
+                        <Heading memory={memory} />
+                        <NoteText text={memory.content} />
+                        {memory.superseded_by && (
+                            <p class="notice">
+                                Replaced by{" "}
+                                <a href={href(toMemory(memory.superseded_by))}>
+                                    {titleIn(related, memory.superseded_by)}
+                                </a>
+                            </p>
+                        )}
+                        <Actions memory={memory} reload={history.reload} />
+                        <Details>
+                            <LinkActions memory={memory} {...props} />
+                            <h3>Evidence</h3>
+                            <Evidence memory={memory} />
+                            <h3>Links</h3>
+                            <Links id={memory.id} links={links} related={related} />
+                            {children}
+                            <h3>Fields</h3>
+                            <Facts
+                                items={{
+                                    Kind: typeOf(memory),
+                                    Confidence: memory.confidence,
+                                    "Valid from": memory.valid_from && formatTime(memory.valid_from),
+                                    "Valid until": memory.valid_to && formatTime(memory.valid_to),
+                                    Due: memory.due && formatTime(memory.due),
+                                    Author: memory.author && <Author id={memory.author} person={memory.person} />,
+                                    "Origin site": memory.origin_site ?? "This site",
+                                    Agent: memory.agent_id,
+                                    Session: memory.session_id,
+                                    Tags: memory.tags?.join(", "),
+                                    "Also found by":
+                                        aliases.length > 0 && aliases.map(({ text }) => <p key={text}>{text}</p>),
+                                    Prompt: memory.source_prompt,
+                                    Metadata: memory.metadata && <code>{JSON.stringify(memory.metadata)}</code>,
+                                    ID: <code>{memory.id}</code>,
+                                }}
+                            />
+                            <h3>Versions</h3>
+                            <Versions memory={memory} versions={versions} />
+                            {truncated && <p class="notice">This memory has more links or versions than are shown.</p>}
+                        </Details>
                     </>
                 )
             }
@@ -112,20 +119,73 @@ export function MemoryInspector({ id, children, ...props }: Props & { children?:
     );
 }
 
-function Actions({
-    memory,
-    reload,
-    candidates,
-    onExpand,
-}: Omit<Props, "id"> & { memory: FullMemory; reload: () => void }) {
+/** The writer is whoever worded the note last. */
+function Heading({ memory }: { memory: FullMemory }) {
+    const writer = memory.updated_by ?? memory.author;
+    return (
+        <>
+            <span class="badges">
+                <StateBadges memory={memory} />
+                <span class="project">{labelOf(memory.project)}</span>
+                {writer && <Author id={writer} />}
+                <span class="project">{formatDate(memory.updated_at)}</span>
+            </span>
+            {hasOwnLabel(memory) && <h2 class="text">{memory.label}</h2>}
+        </>
+    );
+}
+
+const DETAILS_KEY = "waggle-details";
+
+/** Whoever follows links from note to note keeps it open. */
+function Details({ children }: { children: ComponentChildren }) {
+    const [isOpen, setOpen] = useState(() => sessionStorage.getItem(DETAILS_KEY) === "true");
+    const toggle = (open: boolean) => {
+        sessionStorage.setItem(DETAILS_KEY, String(open));
+        setOpen(open);
+    };
+    return (
+        <details open={isOpen} onToggle={(event) => toggle(event.currentTarget.open)}>
+            <summary>Details</summary>
+            {isOpen && children}
+        </details>
+    );
+}
+
+function LinkActions({ memory, candidates, onExpand }: Omit<Props, "id"> & { memory: FullMemory }) {
+    const canWrite = useMayWrite()(memory.project);
+    const [isLinking, setLinking] = useState(false);
+    useShortcut("x", () => onExpand(memory.id));
+    useShortcut("l", canWrite && (() => setLinking(true)));
+    return (
+        <div class="row">
+            <button type="button" title="Add linked memories to the graph (X)" onClick={() => onExpand(memory.id)}>
+                Expand
+            </button>
+            {canWrite && (
+                <button type="button" title="Link to another memory (L)" onClick={() => setLinking(true)}>
+                    Link
+                </button>
+            )}
+            {isLinking && (
+                <CreateLink
+                    source={memory}
+                    candidates={candidates}
+                    onLinked={onExpand}
+                    onClose={() => setLinking(false)}
+                />
+            )}
+        </div>
+    );
+}
+
+function Actions({ memory, reload }: { memory: FullMemory; reload: () => void }) {
     const { changed } = useWorkspace();
     const canWrite = useMayWrite()(memory.project);
-    const [dialog, setDialog] = useState<"edit" | "link" | "delete">();
+    const [dialog, setDialog] = useState<"edit" | "delete">();
     const [withSources, setWithSources] = useState(false);
     const close = () => setDialog(undefined);
-    useShortcut("x", () => onExpand(memory.id));
     useShortcut("e", canWrite && (() => setDialog("edit")));
-    useShortcut("l", canWrite && (() => setDialog("link")));
 
     const remove = async () => {
         let turns: number;
@@ -144,26 +204,18 @@ function Actions({
 
     return (
         <div class="row">
-            <button type="button" title="Add linked memories to the graph (X)" onClick={() => onExpand(memory.id)}>
-                Expand
-            </button>
             {canWrite && (
-                <>
-                    <button type="button" title="Edit (E)" onClick={() => setDialog("edit")}>
-                        Edit
-                    </button>
-                    <button type="button" title="Link to another memory (L)" onClick={() => setDialog("link")}>
-                        Link
-                    </button>
-                    <button type="button" class="danger" onClick={() => setDialog("delete")}>
-                        Delete
-                    </button>
-                </>
+                <button type="button" title="Edit (E)" onClick={() => setDialog("edit")}>
+                    Edit
+                </button>
+            )}
+            <CopyButton title="Copy link" text={`${location.origin}${location.pathname}#memory=${memory.id}`} />
+            {canWrite && (
+                <button type="button" class="danger" onClick={() => setDialog("delete")}>
+                    Delete
+                </button>
             )}
             {dialog === "edit" && <EditMemory memory={memory} onClose={close} />}
-            {dialog === "link" && (
-                <CreateLink source={memory} candidates={candidates} onLinked={onExpand} onClose={close} />
-            )}
             {dialog === "delete" && (
                 <FormDialog title="Delete this memory?" submit="Delete it" danger onSubmit={remove} onClose={close}>
                     <p class="turn text">{memory.content}</p>
@@ -171,6 +223,7 @@ function Actions({
                         Its versions and links go too. If it is only out of date, edit it and set “Valid until” instead.
                     </p>
                     <UndoNote projects={[memory.project]} />
+                    <AlsoSaid id={memory.id} text={memory.content} />
                     {memory.evidence_records?.some((evidence) => evidence.turn_id) && (
                         <SourceChoice value={withSources} onChange={setWithSources} />
                     )}

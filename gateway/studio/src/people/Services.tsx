@@ -100,6 +100,9 @@ function Service({
 }: Omit<Props, "services"> & { service: Person; onAsk: (asked: Asked) => void }) {
     const all = keys.filter((key) => key.person?.id === service.id && !key.revoked_at);
     const own = all.filter((key) => !hasEnded(key) || !isRenewed(key, all));
+    // Without its last key's row, a service whose key has leaked could get no other with the same limits.
+    const revoked = keys.filter((key) => key.person?.id === service.id && !own.length && !service.removed_at);
+    const last = revoked.toSorted((a, b) => a.created_at.localeCompare(b.created_at)).at(-1);
     const projects = managed.filter((project) => !project.members_of && isMember(project, service));
     const change = (kind: Change["kind"]) => () => onChange?.({ kind, person: service });
     return (
@@ -133,7 +136,16 @@ function Service({
                         </div>
                     </div>
                 ))}
-                {!own.length && <small>It has no key.</small>}
+                {!own.length && (
+                    <div class="row between">
+                        <small>It has no key.</small>
+                        {last && (
+                            <button type="button" class="small" onClick={() => onAsk({ kind: "renew", key: last })}>
+                                New key
+                            </button>
+                        )}
+                    </div>
+                )}
             </div>
             {onChange && (
                 <Menu
@@ -181,7 +193,7 @@ function RenewKey({ old, onClose }: { old: Key; onClose: () => void }) {
     const [secret, setSecret] = useState("");
     let overlap = "Both keys work until you revoke the old one.";
     if (old.expires_at) overlap = `Both keys work until ${formatDate(old.expires_at)}, when the old one ends.`;
-    if (hasEnded(old)) overlap = "The old key has ended, so only the new one works.";
+    if (hasEnded(old) || old.revoked_at) overlap = "The old key has ended, so only the new one works.";
     if (secret) {
         return (
             <NewKey secret={secret} onClose={onClose}>

@@ -3,6 +3,7 @@ import { useState } from "preact/hooks";
 import { tool } from "../api/client.ts";
 import type { Schemas } from "../api/types.ts";
 import { EVERYWHERE, reopen } from "../context/load.ts";
+import { type LineChoices, useKept } from "../inspector/drafts.ts";
 import { ageInWords } from "../ui/Age.tsx";
 import { Dialog, FormDialog } from "../ui/Dialog.tsx";
 import { Checkbox, SelectField, TextField } from "../ui/fields.tsx";
@@ -21,15 +22,18 @@ interface Props {
     draft?: string;
     /** Asks for the text alone. */
     isNote?: boolean;
+    choices?: LineChoices;
     onClose: () => void;
 }
 
-export function AddLine({ project, draft = "", isNote, onClose }: Props) {
+export function AddLine({ project, draft = "", isNote, choices, onClose: close }: Props) {
     const { changed } = useWorkspace();
     const [content, setContent] = useState(draft);
-    const [kind, setKind] = useState<keyof typeof KINDS>("rule");
-    const [everywhere, setEverywhere] = useState(false);
+    const [kind, setKind] = useState<keyof typeof KINDS>(choices?.kind ?? "rule");
+    const [everywhere, setEverywhere] = useState(choices?.everywhere ?? false);
     const [nearest, setNearest] = useState<Related[]>();
+    const unsaved = { project, content, isNote, choices: { kind, everywhere } };
+    const onClose = useKept(content && !nearest ? unsaved : undefined, close);
     const store = (supersedes?: string[]) =>
         tool("store_node", {
             content,

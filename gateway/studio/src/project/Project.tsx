@@ -1,11 +1,13 @@
 // One project, or all of them: who reads it, and a tab for each way to look at it.
-import { useState } from "preact/hooks";
-import type { ManagedProject } from "../api/types.ts";
+import { useCallback, useState } from "preact/hooks";
+import { request } from "../api/client.ts";
+import type { GraphPage, ManagedProject } from "../api/types.ts";
 import { Contents } from "../browse/Contents.tsx";
 import { Selection } from "../browse/Selection.tsx";
 import { EVERYWHERE } from "../context/load.ts";
 import { SearchBox } from "../explore/SearchBox.tsx";
 import { ProjectSettings } from "../team/ProjectSettings.tsx";
+import { useLoad } from "../ui/async.ts";
 import { href, pageOf, toPage, type Route } from "../ui/route.ts";
 import { Empty } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
@@ -21,12 +23,21 @@ type Tab = keyof typeof TITLES;
 /** The last two open Contents at its notes and at its chats. Search results of MCP clients link to them. */
 export const PROJECT_PAGES = ["project", "about", "contents", "context", "memories", "conversations"];
 
+const startsWithRules = (project: string) => isRepository(project) || isEndUser(project) || project === EVERYWHERE;
+
+/** Rules are for coding agents, so another project has that tab only once it has one. */
+async function loadHasRules(project: string): Promise<boolean> {
+    if (!project || startsWithRules(project)) return !!project;
+    const query = { project, node_type: "rule,trap", limit: 1 };
+    const page = await request<GraphPage>("GET", "api/graph/nodes", { query });
+    return page.nodes.length > 0;
+}
+
 /** The first is the default. */
 function tabsOf(project: string): [Tab, ...Tab[]] {
     if (!project) return ["contents"];
     if (isPersonal(project) && !partsOf(project).place) return ["about", "contents", "context"];
-    const startsWithRules = isRepository(project) || isEndUser(project) || project === EVERYWHERE;
-    return startsWithRules ? ["context", "contents"] : ["contents", "context"];
+    return startsWithRules(project) ? ["context", "contents"] : ["contents", "context"];
 }
 
 function tabOf(page: string, project: string): Tab {
@@ -36,10 +47,16 @@ function tabOf(page: string, project: string): Tab {
 
 /** `managed` has the projects that the reader administers, of which they may not read all. */
 export function Project({ route, managed }: { route: Route; managed: ManagedProject[] }) {
-    const { project, projects, team } = useWorkspace();
+    const { project, projects, team, revision } = useWorkspace();
     const [isEditing, setEditing] = useState(false);
-    const tabs = tabsOf(project);
     const tab = tabOf(pageOf(route), project);
+    const hasRules = useLoad(
+        useCallback(() => loadHasRules(project), [project]),
+        revision,
+    ).data;
+    const tabs = tabsOf(project).filter(
+        (id) => id !== "context" || id === tab || (hasRules ?? startsWithRules(project)),
+    );
     const readable = entryOf(projects, project);
     const entry = readable ?? entryOf(managed, project);
     const isOwnEntry = !!entry && isSame(entry.name, project);

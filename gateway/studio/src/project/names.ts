@@ -3,7 +3,7 @@ import { PAGE_BUDGET, request, tool } from "../api/client.ts";
 import type { Schemas } from "../api/types.ts";
 import { EVERYWHERE } from "../context/load.ts";
 import { fetchPages } from "../ui/async.ts";
-import { keyOf, PERSONAL, projectName } from "../ui/format.ts";
+import { keyOf, labelOf, PERSONAL, projectName } from "../ui/format.ts";
 import { useWorkspace } from "../workspace.ts";
 
 /** An application keeps each of its end users in `PROJECT/users/ID`. */
@@ -23,6 +23,9 @@ export function partsOf(project: string): { name: string; place: string } {
     const at = full.lastIndexOf("/");
     return { name: full.slice(at + 1) || full, place: full.slice(0, Math.max(at, 0)) };
 }
+
+/** The short name beside an item. */
+export const shortLabelOf = (project: string) => (isPersonal(project) ? labelOf(project) : partsOf(project).name);
 
 export { keyOf };
 

@@ -1,12 +1,21 @@
 // Renders Markdown as elements, never as HTML. Markup and images stay text, and only web links are followed.
 import { Lexer, type MarkedToken, type Token } from "marked";
-import type { ComponentChildren } from "preact";
-import { useMemo } from "preact/hooks";
+import { createContext, type ComponentChildren } from "preact";
+import { useContext, useMemo } from "preact/hooks";
 import { highlight } from "./highlight.tsx";
 
 /** Parsing is not linear in the worst case. */
 const CHARS_MAX = 20_000;
 const DEPTH_MAX = 12;
+
+/** Gives the address in Studio for a link to another page of a source, if there is such a page. */
+export const PageLinks = createContext<(address: string) => string | undefined>(() => undefined);
+
+/** A link that leads to no stored page stays a part of its sentence. */
+function PageLink({ address, children }: { address: string; children: ComponentChildren }) {
+    const target = useContext(PageLinks)(address);
+    return target ? <a href={target}>{children}</a> : <span title={address}>{children}</span>;
+}
 
 export function parse(text: string): Token[] | undefined {
     try {
@@ -67,9 +76,8 @@ function element(token: MarkedToken, depth: number, matcher?: RegExp): Component
         case "text":
             return token.tokens ? inner(token) : highlight(token.text, matcher);
         case "link":
-            // A document's links to its neighbours have no address here, but its sentences must stay readable.
             if (/^(mailto:|[^:]*$)/i.test(token.href) && token.text)
-                return <span title={token.href}>{inner(token)}</span>;
+                return <PageLink address={token.href}>{inner(token)}</PageLink>;
             if (!/^https?:\/\//i.test(token.href)) return token.raw;
             return (
                 <a href={token.href} title={token.href} target="_blank" rel="noopener noreferrer">

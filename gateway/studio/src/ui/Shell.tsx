@@ -62,7 +62,7 @@ export function Shell({ pages, more = [], page, projects, account, controls, war
                 <div class="row between">
                     <span class="brand">
                         <img src="icon.svg" alt="" width={24} height={24} />
-                        Graph Studio
+                        Waggle
                     </span>
                     <button
                         ref={opener}

@@ -52,3 +52,6 @@ export const PERSONAL = /^\.personal\/[^/]+/;
 
 /** What people call a project. Only its owner sees a personal one, so the ID in its name says nothing. */
 export const projectName = (project: string) => shownNames.get(keyOf(project)) ?? project.replace(PERSONAL, "Personal");
+
+/** Where a note is. One that became personal in a project must not look like that project's. */
+export const labelOf = (project = "") => (PERSONAL.test(project) ? "About me" : projectName(project) || "Everybody");

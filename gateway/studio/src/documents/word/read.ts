@@ -2,7 +2,8 @@
 import { DOMParser } from "@xmldom/xmldom";
 import mammoth from "mammoth";
 import type { Text } from "../converter.ts";
-import { asLine, BREAK_IN_CELL, type Cell, escaped, table } from "../markdown.ts";
+import type { Cell } from "../header.ts";
+import { asLine, BREAK_IN_CELL, escaped, table } from "../markdown.ts";
 import { repair } from "./repair.ts";
 
 const TEXT_NODE = 3;

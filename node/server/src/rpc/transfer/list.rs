@@ -196,13 +196,20 @@ impl Page<'_> {
             ..Filter::current(self.now)
         };
         let (newest_first, limit) = (self.request.order() == Order::Newest, self.request.limit as usize);
-        let looked_at_max = if self.request.without_documents {
+        // The index knows a note's first author, but neither its last editor nor when that was.
+        let has_dates = self.request.updated_since.is_some() || self.request.updated_before.is_some();
+        let looked_at_max = if self.request.without_documents || self.request.by_last_wording || has_dates {
             LOOKED_AT_MAX
         } else {
             limit
         };
+        let authors: &[String] = if self.request.by_last_wording {
+            &[]
+        } else {
+            &self.request.authors
+        };
         let found = index.read().by_time_of(
-            &self.request.authors,
+            authors,
             (&filter, self.rows.permissions()),
             newest_first,
             after,
@@ -367,10 +374,22 @@ impl Page<'_> {
         let holds = self.request.include_invalidated || memory.valid_to.is_none_or(|to| to > self.now);
         let reaches_end_users =
             || memory.scope.project_key().is_empty() && memory.attributes().audience("") == Audience::EndUsers;
+        let writer = || {
+            let editor = self.request.by_last_wording.then(|| self.rows.editor_of(memory));
+            editor.flatten().unwrap_or_else(|| memory.author.clone())
+        };
         holds
             && (!self.request.for_end_users || reaches_end_users())
             && !(self.request.without_documents && memory.attributes().is_document())
-            && self.is_by(&memory.author.0)
+            && self.is_by(&writer().0)
+            && self
+                .request
+                .updated_since
+                .is_none_or(|since| memory.updated_at.0 >= since)
+            && self
+                .request
+                .updated_before
+                .is_none_or(|before| memory.updated_at.0 < before)
             && self.filter.passes(memory)
             && self.scoped.holds(self.rows, memory)
     }

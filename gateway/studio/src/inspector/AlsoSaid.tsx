@@ -1,0 +1,78 @@
+// The reader's own chat messages that say what a note says. Deleting the note leaves them, and only a person can judge them.
+import { useCallback, useState } from "preact/hooks";
+import { PAGE_BUDGET, tool } from "../api/client.ts";
+import type { TurnHit } from "../api/types.ts";
+import { shortLabelOf, useMayWrite } from "../project/names.ts";
+import { useLoad } from "../ui/async.ts";
+import { formatDate, shorten } from "../ui/format.ts";
+import { ErrorNotice } from "../ui/states.tsx";
+import { useWrite } from "../ui/write.ts";
+import { deleteTurn } from "./DeleteTurns.tsx";
+
+const HITS_MAX = 50;
+const SHOWN_MAX = 8;
+const QUERY_CHARS_MAX = 500;
+
+function wordsOf(text: string): Set<string> {
+    const segments = new Intl.Segmenter(undefined, { granularity: "word" }).segment(text.toLowerCase());
+    return new Set([...segments].filter(({ isWordLike }) => isWordLike).map(({ segment }) => segment));
+}
+
+/** A hit names its writer unless that is the reader. The words that the note was extracted from are hidden with it. */
+async function search(id: string, text: string): Promise<TurnHit[]> {
+    const query = shorten(text, QUERY_CHARS_MAX);
+    const found = await tool("query_graph", { query, max_nodes: HITS_MAX, token_budget: PAGE_BUDGET });
+    const words = [...wordsOf(query)];
+    const saysIt = (turn: TurnHit) => {
+        const own = wordsOf(turn.text ?? "");
+        return 2 * words.filter((word) => own.has(word)).length >= words.length;
+    };
+    const own = found.replay_hits.filter((turn) => !turn.written_by && !turn.origin_site);
+    return own.filter((turn) => !turn.node_ids?.includes(id) && saysIt(turn)).slice(0, SHOWN_MAX);
+}
+
+export function AlsoSaid({ id, text }: { id: string; text: string }) {
+    const mayWrite = useMayWrite();
+    const { data = [], error } = useLoad(useCallback(() => search(id, text), [id, text]));
+    const [deleted, setDeleted] = useState<string[]>([]);
+    const action = useWrite();
+    const turns = data.filter((turn) => mayWrite(turn.project));
+    if (error) return <p class="muted">Your chats could not be searched for the same words.</p>;
+    if (!turns.length) return null;
+    const remove = (turn: TurnHit) =>
+        action.run(async () => {
+            await deleteTurn(turn.turn_id);
+            setDeleted([...deleted, turn.turn_id]);
+        });
+    return (
+        <section class="stack" aria-label="Also said">
+            <p>Your chats also say it. These messages stay unless you delete them too.</p>
+            <ul class="lines">
+                {turns.map((turn) => (
+                    <li key={turn.turn_id}>
+                        <div>
+                            <p class="text">{shorten(turn.text ?? "", 300)}</p>
+                            <small>
+                                {turn.role === "user" ? "You" : "Your assistant"} · {formatDate(turn.observed_at)}
+                                {turn.project && ` · ${shortLabelOf(turn.project)}`}
+                            </small>
+                        </div>
+                        {deleted.includes(turn.turn_id) ? (
+                            <span class="badge">deleted</span>
+                        ) : (
+                            <button
+                                type="button"
+                                class="small danger"
+                                aria-disabled={action.busy}
+                                onClick={() => remove(turn)}
+                            >
+                                Delete message
+                            </button>
+                        )}
+                    </li>
+                ))}
+            </ul>
+            <ErrorNotice error={action.error} />
+        </section>
+    );
+}
