@@ -16,10 +16,10 @@ pub enum Format {
 #[derive(clap::Args, Clone, Copy, Debug)]
 pub struct OutputArgs {
     /// Output format.
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_enum, default_value_t, help_heading = "Output")]
     output: Format,
     /// Short for --output json.
-    #[arg(long, conflicts_with = "output")]
+    #[arg(long, conflicts_with = "output", help_heading = "Output")]
     json: bool,
 }
 
@@ -42,7 +42,7 @@ impl OutputArgs {
 #[derive(clap::Args, Clone, Copy, Debug, Default)]
 pub struct Detail {
     /// At a terminal, print the record that a pipe gets, instead of a summary.
-    #[arg(long)]
+    #[arg(long, help_heading = "Output")]
     verbose: bool,
 }
 
@@ -56,10 +56,10 @@ impl Detail {
 #[derive(clap::Args, Clone, Debug)]
 pub struct JsonArgs {
     /// Output format; a pipe always gets JSON.
-    #[arg(long, value_parser = ["json"])]
+    #[arg(long, value_parser = ["json"], help_heading = "Output")]
     output: Option<String>,
     /// Short for --output json.
-    #[arg(long, conflicts_with = "output")]
+    #[arg(long, conflicts_with = "output", help_heading = "Output")]
     json: bool,
 }
 
@@ -162,12 +162,21 @@ pub use row;
 
 /// Asks a question at the terminal. Without one, the answer is no.
 pub(crate) fn agrees(question: &str) -> bool {
+    answers_yes(question, false)
+}
+
+/// The same, where Enter alone may mean yes. The end of the input never does.
+pub(crate) fn answers_yes(question: &str, is_proposed: bool) -> bool {
     if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
         return false;
     }
     eprint!("{question}");
     let mut answer = String::new();
-    io::stdin().read_line(&mut answer).is_ok() && matches!(answer.trim().to_lowercase().as_str(), "y" | "yes")
+    if !io::stdin().read_line(&mut answer).is_ok_and(|bytes| bytes > 0) {
+        return false;
+    }
+    let answer = answer.trim().to_lowercase();
+    matches!(answer.as_str(), "y" | "yes") || (is_proposed && answer.is_empty())
 }
 
 /// Reads a response as a type. `--json` prints the response itself, with any newer fields.

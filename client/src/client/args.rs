@@ -15,20 +15,20 @@ use crate::program;
 pub struct ClientArgs {
     /// Gateway URL, such as http://127.0.0.1:7700; for admin commands, the admin listener's. Default: WAGGLE_URL (or
     /// WAGGLE_ADMIN_URL), then the context saved by `waggle dev`.
-    #[arg(long, value_name = "URL")]
+    #[arg(long, value_name = "URL", help_heading = "Connection")]
     url: Option<String>,
     /// File that contains the API key. Default: WAGGLE_KEY, then the context saved by `waggle login` or `waggle dev`.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Connection")]
     key_file: Option<PathBuf>,
     /// PEM file of CAs to trust for HTTPS, instead of the system's. Default: WAGGLE_CA_FILE.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Connection")]
     ca_file: Option<PathBuf>,
     /// Context to use. Default: WAGGLE_CONTEXT, then that of `waggle login`, then that of the first `waggle dev`.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", help_heading = "Connection")]
     context: Option<String>,
     /// For an operator's command, the data directory of a running `waggle standalone` or `waggle dev`. It supplies the
     /// admin listener and the operator's key, instead of any variable or context.
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["url", "context"])]
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["url", "context"], help_heading = "Connection")]
     data: Option<PathBuf>,
 }
 

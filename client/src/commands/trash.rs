@@ -31,7 +31,7 @@ pub enum Verb {
     /// Make deletions final. Needs --admin or an administrator's key, except in your personal project.
     Empty {
         /// Confirm that these items can then come back only from a backup.
-        #[arg(long, required = true)]
+        #[arg(long, visible_alias = "yes", required = true)]
         confirm: bool,
         #[command(flatten)]
         selection: Selection,
