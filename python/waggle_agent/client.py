@@ -126,8 +126,9 @@ class Client:
         filters: Mapping[str, Any] | None = None,
         agent_id: Id | None = None,
         include_expired: bool = False,
+        with_turns: bool = False,
     ) -> builtins.list[Json]:
-        """All memories, newest first."""
+        """All memories, newest first. With `with_turns` and no filter, also the messages that `context` can quote."""
         tags, kinds = names_of(tags, "tags"), names_of(kinds, "kinds")
         memories, cursor = [], None
         while True:
@@ -143,7 +144,11 @@ class Client:
             )
             memories += page["memories"]
             if not (cursor := page["next_cursor"]):
-                return memories
+                break
+        if with_turns and not (tags or metadata or kinds or filters or agent_id):
+            memories += turns.quotable(self._api, self.project)
+            memories.sort(key=lambda entry: entry.get("said_at") or "", reverse=True)
+        return memories
 
     def list_page(
         self,

@@ -23,7 +23,19 @@ export interface MiddlewareOptions extends DeadlineOptions {
 /** Adds memories to the user's last message, and records each new message and reply once. */
 export function memoryMiddleware(client: Client, options: MiddlewareOptions): LanguageModelMiddleware {
     const scope = { sessionId: idOf(options.sessionId, "sessionId"), saidAt: timeOf(options.saidAt, "saidAt") };
-    const wait = withDeadline(options);
+    const { onError } = options;
+    // Each step of a call would wait for its own deadline, so after one failure the call's writes go on in the background.
+    let isDown = false;
+    const noteFailure = (error: unknown) => {
+        isDown = true;
+        return onError?.(error);
+    };
+    const waitOnce = withDeadline({ ...options, onError: onError && noteFailure });
+    const wait: typeof waitOnce = (cancel, work) => {
+        if (!isDown) return waitOnce(cancel, work);
+        waitOnce(undefined, work).catch(() => undefined);
+        return Promise.resolve(undefined);
+    };
     const waitQuietly = withDeadline({ ...options, onError: () => undefined });
     let recalled: { query: string; text?: string } | undefined;
 
@@ -34,6 +46,7 @@ export function memoryMiddleware(client: Client, options: MiddlewareOptions): La
             .reverse()
             .join("\n");
         if (params.prompt.at(-1)?.role === "tool" && recalled?.query === query) return recalled.text;
+        isDown = false;
         const { tokenBudget } = options;
         const text = await wait(params.abortSignal, (signal) => client.context(query, { tokenBudget, signal }));
         recalled = { query, text };
@@ -59,7 +72,7 @@ export function memoryMiddleware(client: Client, options: MiddlewareOptions): La
         try {
             return { result: await callModel(), finish };
         } catch (error) {
-            await waitQuietly(params.abortSignal, () => stored);
+            if (!isDown) await waitQuietly(params.abortSignal, () => stored);
             throw error;
         }
     }

@@ -89,10 +89,19 @@ export class Client {
         return (found?.results ?? (await fallback.search(api, request))).map(described);
     }
 
-    /** All memories, newest first. */
-    async list(options: ListOptions = {}): Promise<Memory[]> {
+    /** All memories, newest first. With `withTurns` and no filter, also the messages that `context` can quote. */
+    async list({ withTurns, ...options }: ListOptions & { withTurns?: boolean } = {}): Promise<Memory[]> {
         const pages = await allPages((cursor) => this.listPage({ ...options, limit: PAGE_MAX, cursor }));
-        return pages.flatMap((page) => page.memories);
+        const memories = pages.flatMap((page) => page.memories);
+        const filters = [...Object.values(filtersOf(options)), namesOf(options.kinds, "kinds"), options.agentId];
+        if (!withTurns || filters.some(Boolean)) return memories;
+        const path = withQuery("/api/context/turns", { project: this.project || undefined });
+        const found = await this.#api(options).callIfServed<{ results: MemoryHit[]; omitted?: number }>(path);
+        if (found?.omitted) {
+            console.warn(`waggle: up to ${found.omitted} older messages are not listed; they follow once newer ones are deleted`);
+        }
+        const all = [...memories, ...(found ?? fallback.unsupported("listing turns")).results.map(described)];
+        return all.sort((a, b) => Date.parse(b.said_at) - Date.parse(a.said_at));
     }
 
     async listPage(options: ListOptions & { limit?: number; cursor?: string } = {}): Promise<MemoryPage> {

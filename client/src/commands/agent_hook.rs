@@ -350,7 +350,8 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     let is_resumed = conversation.has_prompt || string(payload, &["source"]) == "resume";
     let is_opening = event == Event::Start || (event == Event::Prompt && !conversation.has_prompt);
     conversation.has_prompt |= event == Event::Prompt && !prompt.is_empty();
-    if hooks.replaces_context(event) || session.is_empty() {
+    let has_context = event == Event::Start && payload["source"] == "resume" && hooks.resumes_with_context();
+    if (hooks.replaces_context(event) && !has_context) || session.is_empty() {
         conversation.forget();
     }
     conversation.read(&prompt);

@@ -7,12 +7,14 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result};
 use serde_json::Value;
 use waggle_config::limits::UPLOAD_BYTES_MAX;
+use waggle_domain::base::scope::name_key;
 
 mod cursor_rules;
 mod destination;
 mod documents;
 mod import;
 mod logs;
+mod memory_folder;
 pub mod progress;
 pub mod report;
 mod rule_files;
@@ -107,12 +109,14 @@ pub fn export(args: Export) -> Result<()> {
     } else {
         args.client.for_reading()?
     };
-    let is_empty = args
-        .project
-        .as_deref()
-        .is_some_and(|project| has_nothing(&client, project));
-    if is_empty {
-        print_error("warning: that project has nothing that you can read; check its name");
+    let mut is_empty = false;
+    if let Some(project) = &args.project {
+        let pages = first_items(&client, project);
+        is_empty = pages.iter().all(has_nothing);
+        if is_empty {
+            print_error("warning: that project has nothing that you can read; check its name");
+        }
+        warn_of_stored_name(project, &pages);
     }
     if args.project.is_none() {
         warn_of_restricted(&client);
@@ -182,12 +186,30 @@ fn warn_of_restricted(client: &Client) {
     }
 }
 
-fn has_nothing(client: &Client, project: &str) -> bool {
-    ["nodes?include_invalidated=true&", "transcripts?"].iter().all(|list| {
+/// A page with one memory of a project, and a page with one turn. A page that cannot be read is null.
+fn first_items(client: &Client, project: &str) -> [Value; 2] {
+    ["nodes?include_invalidated=true&", "transcripts?"].map(|list| {
         let page = client.get(&format!("/api/graph/{list}limit=1&project={}", percent(project)));
-        let is_none = |list: &Value| list.as_array().is_none_or(Vec::is_empty);
-        page.is_ok_and(|page| is_none(&page["nodes"]) && is_none(&page["transcripts"]) && page["next_cursor"].is_null())
+        page.unwrap_or_default()
     })
+}
+
+fn has_nothing(page: &Value) -> bool {
+    let is_none = |list: &Value| list.as_array().is_none_or(Vec::is_empty);
+    !page.is_null() && is_none(&page["nodes"]) && is_none(&page["transcripts"]) && page["next_cursor"].is_null()
+}
+
+/// A file has a renamed project under its stored name. Elsewhere that name may have other readers than the one that was exported.
+fn warn_of_stored_name(project: &str, [memories, turns]: &[Value; 2]) {
+    let stored = memories["nodes"][0]["project"].as_str();
+    let stored = stored
+        .or(turns["transcripts"][0]["project"].as_str())
+        .unwrap_or_default();
+    if !stored.is_empty() && !stored.starts_with('.') && name_key(stored) != name_key(project) {
+        print_error(&format!(
+            "warning: the file has this project under its stored name {stored:?}; to import it as {project:?}, pass --project"
+        ));
+    }
 }
 
 /// An empty export, such as that of a mistyped project, must not destroy a larger one.

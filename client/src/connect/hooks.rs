@@ -176,6 +176,11 @@ impl Hooks {
         event == Event::Start || (event == Event::Compaction && self.dialect != Dialect::Gemini)
     }
 
+    /// Whether a resumed conversation still has what hooks added to it. Gemini CLI drops that.
+    pub(crate) fn resumes_with_context(&self) -> bool {
+        self.dialect != Dialect::Gemini
+    }
+
     /// What a hook prints for the event of this name. The client shows the `notice` to the user.
     pub(crate) fn output(&self, name: &str, context: Option<&str>, notice: Option<&str>) -> Value {
         // Gemini CLI would attach the local file that a stored text names as `@path`.

@@ -153,7 +153,13 @@ fn claude_message(record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
         "assistant" if record["message"]["model"] == "<synthetic>" && writer.makes_episodes() => Role::Tool,
         "assistant" => Role::Assistant,
         other => {
-            writer.skipped.other_record(other, OTHER_KINDS);
+            // Each version adds kinds for its own bookkeeping. Only one with a message could be a loss.
+            let has_text = ["message", "content", "text", "prompt"]
+                .iter()
+                .any(|name| !record[name].is_null());
+            writer
+                .skipped
+                .other_record(other, if has_text { OTHER_KINDS } else { other });
             return Ok(());
         }
     };

@@ -6,6 +6,7 @@ use waggle_domain::base::kind::{Kind, Role};
 use waggle_domain::graph::attributes::Provenance;
 use waggle_domain::graph::speaker;
 use waggle_formats::check::canonical_metadata;
+use waggle_language::dialogue::only_asks;
 use waggle_language::passage::PassageFinder;
 use waggle_language::standing::{Shown, by_subject};
 
@@ -32,6 +33,11 @@ pub(super) struct GetContext {
     query: OptionalText<QUERY_BYTES_MAX>,
     /// Tokens of four bytes
     token_budget: Int<TOKEN_BUDGET_MIN, TOKEN_BUDGET_MAX, 1_000>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct ListContextTurns {
+    project: ScopePart,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -78,6 +84,12 @@ output! {
         /// At most so many lines of the profile did not fit.
         lines_omitted?: u32,
         warnings?: Vec<String>,
+    }
+
+    pub(super) struct ContextTurns {
+        /// At most so many older ones are not listed.
+        omitted?: u32,
+        results: Vec<SearchResult>,
     }
 
     pub(super) struct SearchResults {
@@ -138,6 +150,10 @@ impl Operation for GetContext {
         };
         let related = prompt.choose(RELATED, related, bytes_max);
         prompt.add(RELATED, &related.concat());
+        let heading = if related.is_empty() { RELATED } else { "" };
+        let newest = newest(cx, found.messages, self.query.0.trim()).await;
+        let newest = prompt.choose(heading, newest, bytes_max);
+        prompt.add(heading, &newest.concat());
         let text = if prompt.text == PREAMBLE {
             String::new()
         } else {
@@ -151,6 +167,52 @@ impl Operation for GetContext {
         });
         (reply.answer.fitted_with, reply.answer.counts_as_use) = (Some(prompt.shown), true);
         Ok(reply)
+    }
+}
+
+/// The user's newest messages, apart from the one that is being answered.
+async fn newest(cx: &Context<'_>, mut messages: Vec<wire::TurnHit>, query: &str) -> Vec<Item> {
+    messages.retain(|message| message.text.trim() != query);
+    let names = cx.names_of(&[], &[&messages], &[]).await;
+    let lines = Lines {
+        names: &names,
+        weak: false,
+    };
+    let mut items = Vec::new();
+    for mut message in messages {
+        message.text = PassageFinder::default().excerpt(&message.text, EXCERPT_BYTES as usize);
+        let item = Item::new(list!(PromptContext.warnings), String::new(), &message.turn_id);
+        items.push(item.into_line(lines.turn(&message)));
+    }
+    items
+}
+
+impl Operation for ListContextTurns {
+    type Output = ContextTurns;
+    const TITLE: &str = "List the messages that a context quotes";
+    const DESCRIPTION: &str =
+        "The user's newest messages and those that the profile can quote, newest first, as a search gives them.";
+    const EFFECT: Effect = Effect::Read;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        let scope = scope(self.project);
+        let request = |bounded, read_after_index| wire::PrimeRequest {
+            scope: Some(scope.clone()),
+            profile: true,
+            lists_messages: true,
+            personal: true,
+            bounded,
+            read_after_index,
+            ..Default::default()
+        };
+        let found = cx.send_read(request).await?;
+        // A node of an earlier release answers with the profile, whose quotes are the most that it can tell.
+        let mut turns = [found.messages, found.quotes].concat();
+        turns.dedup_by(|a, b| a.turn_id == b.turn_id);
+        Ok(Reply::from(ContextTurns {
+            omitted: found.lines_omitted,
+            results: turns.iter().map(of_turn).collect(),
+        }))
     }
 }
 
@@ -321,7 +383,9 @@ impl Operation for Search {
         NodeType::retain(&self.node_types.0, &mut found);
         let result = |ranked: &wire::FusionHit| {
             if let Some(turn) = found.turns.iter().find(|turn| turn.turn_id == ranked.id) {
-                return Some(Item::new(list!(SearchResults.results), of_turn(turn)?, &ranked.id));
+                let is_statement =
+                    turn.role == u32::from(Role::User.number()) && !turn.superseded && !only_asks(&turn.text);
+                return is_statement.then(|| Item::new(list!(SearchResults.results), of_turn(turn), &ranked.id));
             }
             let mut memories = found.nodes.iter().filter_map(|hit| Some((hit, hit.memory.as_ref()?)));
             let (hit, memory) = memories.find(|(_, memory)| memory.id == ranked.id)?;
@@ -367,9 +431,8 @@ fn of_memory(hit: &wire::NodeHit, memory: &wire::Memory) -> SearchResult {
 }
 
 /// A turn has the fields of a note, so that programs read both alike.
-fn of_turn(turn: &wire::TurnHit) -> Option<SearchResult> {
+fn of_turn(turn: &wire::TurnHit) -> SearchResult {
     let text = turn.text.trim();
-    let only_asks = text.ends_with(['?', '？']) && !text.contains(['.', '!', ',', '。']);
     let node = BriefNode {
         id: id(&turn.turn_id),
         label: shorten(text, LABEL_BYTES).0,
@@ -381,7 +444,7 @@ fn of_turn(turn: &wire::TurnHit) -> Option<SearchResult> {
         wording: Wording::of_turn(turn),
         ..BriefNode::default()
     };
-    (turn.role == u32::from(Role::User.number()) && !turn.superseded && !only_asks).then(|| SearchResult {
+    SearchResult {
         hit: NodeHit {
             node,
             score: Some(score(turn.score)),
@@ -393,5 +456,5 @@ fn of_turn(turn: &wire::TurnHit) -> Option<SearchResult> {
         speaker_name: speaker::of(text).unwrap_or_default().to_owned(),
         said_at: time(turn.observed_at),
         metadata: Map::new(),
-    })
+    }
 }

@@ -108,6 +108,7 @@ impl Operation for PrimeContext {
             folder: String::new(),
             profile: false,
             personal: true,
+            lists_messages: false,
             shows_warnings: true,
             excerpt_bytes: Some(self.paging.excerpt_bytes()),
             bounded,

@@ -115,6 +115,7 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<transcripts::SweepTranscripts>("sweep_transcripts", WRITE).at("POST /api/transcripts/sweep"),
         op::<transcripts::DeleteTranscript>("delete_transcript", WRITE).reach(Namespaces).at("DELETE /api/transcripts/{transcript_id}"),
         op::<application::GetContext>("get_context", READ).reach(Namespaces).audited(QUERIED).for_model().at("POST /api/context"),
+        op::<application::ListContextTurns>("list_context_turns", READ).reach(Namespaces).audited(TRANSCRIPT_READ).at("GET /api/context/turns"),
         op::<application::Search>("search", READ).reach(Namespaces).audited(QUERIED).at("POST /api/search"),
         op::<page::GetPage>("get_page", READ).briefing().reach(Namespaces).audited(QUERIED).at("GET /api/page"),
         op::<page::RecallForPrompt>("recall_for_prompt", READ).briefing().reach(Namespaces).audited(QUERIED).at("POST /api/prompt-context"),

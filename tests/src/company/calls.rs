@@ -86,6 +86,7 @@ pub(super) const CALLS: &[(&str, &str, &str, Effect, InHistories)] = &[
     ("POST /api/approvals/{id}", "", r#"{"decision": "approve"}"#, Changes, APPROVALS),
     ("GET /api/authors", "?authors=key:unknown", "{}", Reads, NO_TEXT),
     ("POST /api/context", "", r#"{"project": "$PROJECT", "query": "salary band"}"#, Shows, OTHER_FORM),
+    ("GET /api/context/turns", "?project=$PROJECT", "{}", Reads, END_USERS),
     ("POST /api/conversions", "?project=$PROJECT", "{}", Reads, OTHER_FORM),
     ("POST /api/curation", "", r#"{"project": "$PROJECT", "session_id": "$SESSION", "from": 0, "to": 2, "retire": ["$NODE"]}"#, Changes, MODEL),
     ("GET /api/curation/sessions", "?project=$PROJECT&idle_seconds=0", "{}", Reads, MODEL),

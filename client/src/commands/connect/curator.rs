@@ -4,7 +4,7 @@ use clap::ValueEnum as _;
 
 use crate::commands::curate::{DAILY_TOKENS, Preset, TOKENS_PER_CONVERSATION};
 use crate::connect::hooks::CURATOR_FLAG;
-use crate::output::agrees;
+use crate::output::answers_yes;
 
 #[derive(clap::Args, Default)]
 pub(super) struct Choice {
@@ -38,8 +38,17 @@ impl Choice {
         let cost =
             format!("about {TOKENS_PER_CONVERSATION} tokens of your plan per conversation, and at most {tokens} a day");
         let own = Preset::from_str(client, false).ok();
-        let question = format!("Let {client} keep the project page from your conversations? That costs {cost}. [y/N] ");
-        match self.curator.or_else(|| own.filter(|_| may_ask && agrees(&question))) {
+        // Whoever has hooks without a curator may have said no before, so an upgrade proposes nothing.
+        let is_proposed = installed.is_empty();
+        let question = format!(
+            "When you correct your agent, a curator turns that into a rule that your colleagues' agents get too. Without one, most \
+             corrections stay in your conversation.\nThe curator is {client} itself, in the background. It costs {cost}.\nTurn it on? {} ",
+            if is_proposed { "[Y/n]" } else { "[y/N]" }
+        );
+        match self
+            .curator
+            .or_else(|| own.filter(|_| may_ask && answers_yes(&question, is_proposed)))
+        {
             Some(preset) => (
                 format!("{CURATOR_FLAG}{} --curator-tokens {tokens}", preset.name()),
                 Some(format!(
@@ -52,7 +61,7 @@ impl Choice {
                 (
                     String::new(),
                     Some(format!(
-                        "add `--curator {name}` to let a model keep the project page, for {cost}"
+                        "add `--curator {name}` so that your corrections reach your colleagues, for {cost}"
                     )),
                 )
             }

@@ -52,13 +52,22 @@ pub(super) fn connect(args: &Connect, places: &Places, target: &Target, lines: &
     lines.extend(added);
 }
 
+/// A client's hooks, its user's file of them, and our command there.
+fn users_hooks(client: &str, places: &Places) -> Option<(&'static Hooks, String, String)> {
+    let hooks = Hooks::find(client)?;
+    let text = file::read(&hooks.file(places, None)).ok()??;
+    let command = hooks.installed(&text).ok()?.pop()?;
+    Some((hooks, text, command))
+}
+
+/// Whether a client has our hooks, and they run no curator.
+pub(crate) fn lack_curator(client: &str, places: &Places) -> bool {
+    users_hooks(client, places).is_some_and(|(_, _, command)| !command.contains(CURATOR_FLAG))
+}
+
 /// Whether a client has our hooks, and `connect` would now write others.
 pub(crate) fn are_outdated(client: &str, places: &Places) -> bool {
-    let Some(hooks) = Hooks::find(client) else { return false };
-    let Ok(Some(text)) = file::read(&hooks.file(places, None)) else {
-        return false;
-    };
-    let Some(command) = hooks.installed(&text).unwrap_or_default().pop() else {
+    let Some((hooks, text, command)) = users_hooks(client, places) else {
         return false;
     };
     !command.contains(EXPLANATIONS_FLAG.trim()) || hooks.is_installed(&text, &command).is_ok_and(|is_whole| !is_whole)

@@ -128,6 +128,18 @@ pub(super) fn clients(client: &ClientArgs) -> Vec<Check> {
                     let next = format!("`waggle connect {} --hooks`", line.client.id);
                     Check::warn("clients", format!("{what}, but its hooks are outdated"), next)
                 }
+                // That may be the person's choice, so it is no warning.
+                State::Connected
+                    if places
+                        .iter()
+                        .any(|places| connect::hooks::lack_curator(line.client.id, places)) =>
+                {
+                    let next = format!("`waggle connect {} --hooks` offers one", line.client.id);
+                    Check::ok(
+                        "clients",
+                        format!("{what}, without a curator, so most of your corrections reach no colleague; {next}"),
+                    )
+                }
                 State::Connected | State::ByHand => Check::ok("clients", what),
                 State::Unreadable => Check {
                     status: Status::Fail,

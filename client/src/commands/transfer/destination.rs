@@ -80,6 +80,9 @@ impl Destination {
                     .any(|name| before[name].as_u64() > Some(0));
             !has_grown && known(&before) > 0 && known(&before) > dry_run(&own).map_or(0, |report| known(&report))
         };
+        if own == shared && own.unshared(client).is_some() {
+            return Ok(own);
+        }
         if own == shared {
             print_error(
                 "warning: this import has no project, so it applies to every project and end user; --project names one",
@@ -95,11 +98,15 @@ impl Destination {
 
     /// The readers of a project that the tenant's list does not share, and that therefore became personal.
     pub(super) fn unshared(&self, client: &Client) -> Option<String> {
-        let project = self
-            .project
-            .as_deref()
-            .filter(|project| is_shared_name(project) && !self.per_user)?;
-        let me = client.me().ok()?;
+        let me = client.me().ok().filter(|_| !self.per_user)?;
+        let Some(project) = self.project.as_deref() else {
+            let is_personal = me.personal_project.is_some() && !crate::sharing::is_listed(&me, "", true);
+            return is_personal
+                .then(|| "only you, unless a record names a shared project; then that project's readers".to_owned());
+        };
+        if !is_shared_name(project) {
+            return None;
+        }
         (me.personal_project.is_some() && !crate::sharing::is_listed(&me, project, true))
             .then(|| format!("only you, because {project} is not among the shared projects of `waggle project list`"))
     }

@@ -68,6 +68,9 @@ pub struct Import {
     /// The same for every page that has held text.
     #[arg(long, requires = "documents", conflicts_with = "release")]
     release_all: bool,
+    /// Fail if a page is held, as for a file that cannot be read. The other pages are still imported.
+    #[arg(long, requires = "documents")]
+    strict: bool,
     /// The path in the source at which a single file is stored, whatever page is there.
     #[arg(long, value_name = "PATH", requires = "source")]
     page: Option<String>,
@@ -94,15 +97,23 @@ pub fn import(args: Import) -> Result<()> {
     let output = args.output;
     let detail = args.detail;
     let project = args.how.project.clone();
+    let is_strict = args.strict;
     let mut report = match args.file.clone() {
         Some(path) => import_path(&path, args, &client)?,
         None => import_found(&args, &client)?,
     };
+    let held = report["held_pages"].as_array().map_or(0, Vec::len);
     if !io::stdout().is_terminal() {
         super::report::withhold_restricted(&mut report, &client, project.as_deref());
     }
     output.show(&report, || describe(&report, detail))?;
-    check_complete(&report)
+    check_complete(&report)?;
+    if is_strict && held > 0 {
+        let what = format!("{held} of the pages are held, and stay as they were");
+        let next = "check their new text and store it with --release PAGE";
+        return Err(Failure::new(failure::PARTIAL, what).next(next).into());
+    }
+    Ok(())
 }
 
 fn usage<T>(what: &str) -> Result<T> {
@@ -262,7 +273,9 @@ fn import_path(path: &Path, args: Import, client: &Client) -> Result<Value> {
 
 fn import_documents(path: &Path, args: &Import, client: &Client) -> Result<Value> {
     if args.session_id.is_some() || args.has_options_for_memories() {
-        return usage("documents take only --project, --source, --page, --release, --release-all, --yes and --dry-run");
+        return usage(
+            "documents take only --project, --source, --page, --release, --release-all, --strict, --yes and --dry-run",
+        );
     }
     let request = documents::Request {
         path,
@@ -408,6 +421,9 @@ fn send(
         fields.retain(|name, _| !is_branch || name != "renamed");
     }
     upload.skipped.report(&mut report);
+    if !upload.rules.is_empty() {
+        report["rule_notes"] = json!(upload.rules);
+    }
     Ok(report)
 }
 

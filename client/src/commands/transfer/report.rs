@@ -31,7 +31,11 @@ pub fn check_complete(report: &Value) -> Result<()> {
 pub fn lines(report: &Value) -> String {
     let mut text = String::new();
     for (key, value) in report.as_object().into_iter().flatten() {
-        if !matches!(key.as_str(), "conflicts" | "renamed" | "losses" | "skipped") && !key.ends_with("_pages") {
+        if !matches!(
+            key.as_str(),
+            "conflicts" | "renamed" | "losses" | "skipped" | "rule_notes"
+        ) && !key.ends_with("_pages")
+        {
             let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
             text.push_str(&format!("{key}: {value}\n"));
         }
@@ -51,6 +55,10 @@ pub fn describe(report: &Value, detail: Detail) -> String {
 /// A line for each file or record that needs a look.
 fn findings(report: &Value) -> String {
     let mut text = of_source(report);
+    if let Some(notes) = report["rule_notes"].as_array() {
+        text += "These notes are now rules for those readers. Delete any that is only your own taste:\n";
+        text.extend(notes.iter().map(|path| format!("  {}\n", cell(path))));
+    }
     let ImportConflicts { conflicts } = decode(report).unwrap_or_default();
     // `check_complete` reports a malformed response.
     let report: ImportReport = decode(report).unwrap_or_default();

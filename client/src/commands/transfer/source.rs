@@ -38,6 +38,8 @@ pub(super) struct Upload {
     /// What it was converted from.
     pub(super) original: Option<Format>,
     pub(super) skipped: Skipped,
+    /// The notes of a coding client's memory that become rules.
+    pub(super) rules: Vec<String>,
     /// It is text of no format that was detected here. The gateway may still read it.
     pub(super) is_unknown: bool,
     /// The gateway is to divide its files into sections.
@@ -53,6 +55,7 @@ impl Upload {
             format,
             original: None,
             skipped: Skipped::default(),
+            rules: Vec::new(),
             is_unknown: false,
             has_documents: false,
             per_user: None,
@@ -68,11 +71,7 @@ pub(super) fn open(path: &Path, per_user: Option<&str>, progress: &Progress) -> 
         .any(|known| extension.eq_ignore_ascii_case(known))
         || super::cursor_rules::path_of(&path.to_string_lossy()).is_some();
     if path.is_dir() {
-        let (file, skipped) = vault::pack(path, progress)?;
-        return Ok(Source::Upload(Upload {
-            skipped,
-            ..Upload::of(file, "vault")
-        }));
+        return Ok(Source::Upload(vault::pack(path, progress)?));
     }
     if is_note && !(path.is_file() && super::logs::is_log(path)) {
         return Ok(Source::Upload(Upload::of(vault::pack_note(path)?, "vault")));

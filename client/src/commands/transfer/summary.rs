@@ -15,7 +15,8 @@ const MESSAGES: [(&str, &str); 2] = [
     ("transcript_records_skipped", "already stored"),
 ];
 /// Fields that the sentences or the findings cover, or that only say what was read.
-const COVERED: [&str; 13] = [
+const COVERED: [&str; 14] = [
+    "rule_notes",
     "format",
     "dry_run",
     "source",
@@ -65,8 +66,9 @@ pub(super) fn of(report: &Value) -> String {
     } else {
         "The import has ended."
     });
-    let changes = if let Some(source) = report["source"].as_str() {
-        text += &format!(" Pages read for the source {source}: {}.", report["pages"]);
+    let changes = if let Some(pages) = report["pages"].as_u64() {
+        let source = report["source"].as_str().map(|name| format!(" for the source {name}"));
+        text += &format!(" Pages read{}: {pages}.", source.unwrap_or_default());
         // There, the last count is one of pages.
         counts(report, "Sections", &MEMORIES[..3])
     } else {
@@ -85,7 +87,8 @@ pub(super) fn of(report: &Value) -> String {
             continue;
         }
         if let Some(value) = plain(value) {
-            text += &format!("{}: {value}\n", field.replace('_', " "));
+            let words = field.replace("stub_nodes", "placeholders").replace("edges", "links");
+            text += &format!("{}: {value}\n", words.replace("nodes", "memories").replace('_', " "));
         }
     }
     for warning in report["warnings"].as_array().into_iter().flatten() {

@@ -11,6 +11,7 @@ use waggle_formats::foreign::Skipped;
 use waggle_formats::vault::{ArchiveError, ArchiveLimits, BASE_PATH, FILE_BYTES_MAX, Packer, belongs, is_note};
 
 use super::cursor_rules;
+use super::memory_folder::{MemoryFolder, is_index};
 use super::progress::Progress;
 use super::source::Upload;
 
@@ -20,11 +21,12 @@ pub(super) const DEPTH_MAX: usize = 32;
 const BASE_BYTES_MAX: usize = 128 << 20;
 
 /// Packs the readable notes of a folder and names the other files.
-pub(super) fn pack(folder: &Path, progress: &Progress) -> Result<(File, Skipped)> {
+pub(super) fn pack(folder: &Path, progress: &Progress) -> Result<Upload> {
     let mut found = Found::default();
     found.collect(folder, "", 0)?;
     let Found { mut files, mut skipped } = found;
-    files.sort();
+    files.sort_by_cached_key(|(path, _)| (is_index(path), path.clone()));
+    let mut memory_folder = MemoryFolder::default();
     ensure!(files.iter().any(|(path, _)| path != BASE_PATH), "it has no .md file");
     let mut packer = packer()?;
     for (index, (path, place)) in files.iter().enumerate() {
@@ -34,11 +36,18 @@ pub(super) fn pack(folder: &Path, progress: &Progress) -> Result<(File, Skipped)
             continue;
         }
         match read_note(place) {
-            Ok(text) => packer.put(path, &text)?,
+            Ok(text) => match memory_folder.screen(path, &text) {
+                Some(why) => skipped.mention(path, why),
+                None => packer.put(path, &text)?,
+            },
             Err(error) => skipped.add(path, &error.to_string()),
         }
     }
-    Ok((finish(packer)?, skipped))
+    Ok(Upload {
+        skipped,
+        rules: memory_folder.rules,
+        ..Upload::of(finish(packer)?, "vault")
+    })
 }
 
 /// Packs a vault of one note.
@@ -195,7 +204,7 @@ mod tests {
         let paths: Vec<&str> = found.files.iter().map(|(path, _)| path.as_str()).collect();
         assert_eq!(paths, [".waggle/vault.json", "a/b.md", "latin.md"]);
 
-        let (zip, skipped) = pack(folder.path(), &progress)?;
+        let Upload { file: zip, skipped, .. } = pack(folder.path(), &progress)?;
         assert!(waggle_formats::vault::is_zip_of_notes(zip)?);
         let mut report = json!({});
         skipped.report(&mut report);

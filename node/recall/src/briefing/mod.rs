@@ -3,6 +3,7 @@
 mod changes;
 mod failures;
 mod memo;
+mod messages;
 mod nearest;
 mod page;
 mod people;
@@ -17,6 +18,7 @@ mod surroundings;
 use std::collections::BTreeMap;
 
 use waggle_domain::base::id::{LinkId, MemoryId};
+use waggle_domain::base::kind::Kind;
 use waggle_domain::graph::attributes::Placement;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::{Memory, State, Vector};
@@ -31,9 +33,12 @@ use summary::Class;
 pub use changes::{recently_retired, stored_since};
 pub use failures::{RecurringFailure, recurring_failures};
 #[doc(hidden)]
+pub use messages::{newest_messages, quotable_messages};
+#[doc(hidden)]
 pub use nearest::nearest_in_open_projects;
 pub use nearest::{Nearest, nearest_lines, nearest_retired, nearest_to};
 pub use page::{Page, page, page_in};
+pub(crate) use people::is_others_taste;
 pub use profile::{ProfileLine, profile, profile_within};
 pub use quotes::{Quote, quotable};
 pub(crate) use relevance::is_worth_telling;
@@ -103,6 +108,14 @@ fn candidates(source: Source<'_>, request: &Request, is_wanted: &dyn Fn(&Summary
     if !request.strict_scope {
         all.retain(|candidate| !has_wider_copy(source, candidate));
     }
+    all.retain(|candidate| {
+        let is_taste = candidate.summary.is_curated && candidate.summary.is(Kind::Preference);
+        !is_taste
+            || source
+                .rows
+                .memory(candidate.id)
+                .is_none_or(|memory| !is_others_taste(source.rows, request, &memory))
+    });
     all
 }
 
@@ -202,7 +215,7 @@ fn found_by(source: Source<'_>, request: &Request, recall: &Recall) -> Vec<Candi
     });
     found
         .filter(|memory| memory.state_at(request.now) == State::Current && !relevance::is_answered(source, memory))
-        .filter(|memory| !is_suggestion(source.rows, memory))
+        .filter(|memory| !is_suggestion(source.rows, memory) && !is_others_taste(source.rows, request, memory))
         .map(|memory| Candidate::of(source.rows, &memory))
         .collect()
 }

@@ -3,11 +3,14 @@
 use std::collections::BTreeMap;
 
 use waggle_domain::base::id::Item;
-use waggle_domain::base::kind::Confidence;
+use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_domain::base::owner::is_end_user;
-use waggle_domain::graph::attributes::Placement;
+use waggle_domain::governance::viewer::Viewer;
+use waggle_domain::graph::attributes::{Category, Placement};
 use waggle_domain::graph::memory::{Memory, State};
+use waggle_domain::query::line::LineState;
 use waggle_domain::state::curation::is_curated;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::dialogue::is_personal_preference;
 
 use super::relevance::{evidence_of, is_stated, is_suggestion};
@@ -33,18 +36,12 @@ pub(super) fn own_preferences(source: Source<'_>, request: &Request) -> Vec<Cand
     let follows = |memory: &Memory| {
         let project = memory.scope.project_key();
         let is_elsewhere = project != here && !project.is_empty() && !here.is_empty() && !is_end_user(&project);
-        let is_said_by_reader = || {
-            let evidence = evidence_of(rows, memory);
-            evidence
-                .iter()
-                .any(|one| reader.authors.contains(&one.author) && is_personal_preference(&one.text))
-        };
         is_elsewhere
             && memory.state_at(request.now) == State::Current
             && memory.attributes().placement() != Placement::Demoted
             && match () {
                 () if memory.confidence == Confidence::Explicit => project == personal,
-                () if is_curated(memory) => is_said_by_reader(),
+                () if is_curated(memory) => is_said_by(rows, reader, memory),
                 () if is_suggestion(rows, memory) => false,
                 () => is_personal_preference(&memory.content) && is_stated(rows, memory),
             }
@@ -66,6 +63,23 @@ pub(super) fn own_preferences(source: Source<'_>, request: &Request) -> Vec<Cand
         .take(PREFERENCES_MAX)
         .map(|memory| Candidate::of(rows, &memory))
         .collect()
+}
+
+fn is_said_by(rows: TenantRows<'_>, reader: &Viewer, memory: &Memory) -> bool {
+    evidence_of(rows, memory)
+        .iter()
+        .any(|one| reader.authors.contains(&one.author))
+}
+
+/// Whether a curator has noted a memory as the taste of somebody other than the reader. Whoever pins or confirms it makes it the team's.
+pub(crate) fn is_others_taste(rows: TenantRows<'_>, request: &Request, memory: &Memory) -> bool {
+    let Some(reader) = &request.reader else { return false };
+    memory.kind == Kind::Preference
+        && is_curated(memory)
+        && !memory.attributes().is(Category::Rule)
+        && !is_end_user(&memory.scope.project_key())
+        && !matches!(rows.line(memory).state(), LineState::Pinned | LineState::Confirmed)
+        && !is_said_by(rows, reader, memory)
 }
 
 /// Reorders a list so that no author has more than a share of further lines before every other author has had as many. An imported

@@ -20,7 +20,7 @@ use waggle_language::standing::{Score, Shown, by_subject, own_sentences};
 use super::quotes::{Quote, is_curated_turn};
 use super::relevance::{evidence_of, read_line};
 use super::summary::{Class, Summary};
-use super::{Page, candidates, statements};
+use super::{Page, candidates, is_others_taste, statements};
 use crate::index::Statement;
 use crate::pipeline::{Request, Source};
 use crate::project::ranked;
@@ -114,7 +114,9 @@ pub fn profile_within(source: Source<'_>, request: &Request, budget_bytes: usize
     while others.len() < lines_max
         && let Some(candidate) = stored.next()
     {
-        if let Some(memory) = read_line(source, &listing, candidate) {
+        if let Some(memory) = read_line(source, &listing, candidate)
+            && !is_others_taste(source.rows, request, &memory)
+        {
             others.extend(reader.admit(ProfileLine::Memory(Box::new(memory))));
         }
     }

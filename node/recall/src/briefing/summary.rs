@@ -98,7 +98,7 @@ pub(crate) struct Summary {
     #[prost(bool, tag = 19)]
     pub(super) is_weak: bool,
     #[prost(bool, tag = 20)]
-    pub(super) is_curated: bool,
+    pub(crate) is_curated: bool,
     #[prost(bool, tag = 21)]
     pub(super) is_extracted: bool,
     #[prost(bool, tag = 22)]

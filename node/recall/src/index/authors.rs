@@ -9,7 +9,7 @@ use crate::briefing::Summary;
 use crate::lexical::bit;
 
 impl TenantIndex {
-    /// The preferences that these authors gave a coding client in any project, after all of one project. Newest first.
+    /// The preferences that these authors gave a coding client or a curator in any project, after all of one project. Newest first.
     /// Those are left out whose summary shows that they stay in their project.
     pub fn preferences_of(&self, authors: &[Principal], project_key: &str) -> Vec<Item> {
         let mut found = self.gather(|index| index.own_preferences_of(authors, project_key));
@@ -25,14 +25,16 @@ impl TenantIndex {
             .filter_map(|author| names.authors.find(&author.0))
             .collect();
         let (agents, project): (Vec<u32>, _) = (self.coding_agents().collect(), names.projects.find(project_key));
-        if project.is_none() && (authors.is_empty() || agents.is_empty()) {
-            return Vec::new();
-        }
+        // A curator's note has no agent, and its author may be a shared curator. The caller reads whose words it rests on.
+        let may_travel = |slot: usize| match columns.summary[slot].as_deref() {
+            Some(summary) if summary.is_curated => true,
+            Some(_) => authors.contains(&columns.author[slot]) && agents.contains(&columns.agent[slot]),
+            None => authors.contains(&columns.author[slot]),
+        };
         let is_wanted = |slot: usize| {
             columns.kind[slot] == Kind::Preference.number()
                 && columns.summary[slot].as_deref().is_none_or(Summary::may_follow_author)
-                && (Some(columns.project[slot]) == project
-                    || (authors.contains(&columns.author[slot]) && agents.contains(&columns.agent[slot])))
+                && (Some(columns.project[slot]) == project || may_travel(slot))
         };
         let slots = each_bit(&self.memories).filter(|slot| bit(&self.alive, *slot) && is_wanted(*slot as usize));
         let placed = |slot: u32| (Some(columns.project[slot as usize]) != project, columns.age(slot));

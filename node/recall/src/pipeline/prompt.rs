@@ -19,12 +19,14 @@ use super::result::{Body, Entry, TurnHit};
 use super::routine;
 use super::stretch::Stretch;
 use super::thread::{Outcome, Thread};
-use crate::briefing::is_worth_telling;
+use crate::briefing::{is_others_taste, is_worth_telling};
 use crate::durability::Rating;
 use crate::index::{Filter, Hit, Items};
 use crate::rank::durability::MODEL;
 
 const LINES_MAX: usize = 3;
+/// The useful lines among which the earliest is sought.
+const COMPARED_LINES_MAX: usize = 12;
 /// The mean of cosine and keyword match that a hit needs. The first prompt states the task; a later one mostly refers to
 /// the conversation, so it needs a closer match.
 const FIRST_QUESTION: f32 = 0.3;
@@ -153,7 +155,7 @@ pub(super) fn keep_useful(cx: &Context<'_>, entries: &mut Vec<Entry>) {
     let is_asked = is_question(&cx.request.query);
     let (mut shown, mut count) = (BTreeSet::new(), 0);
     entries.retain_mut(|entry| {
-        let is_kept = count < LINES_MAX
+        let is_kept = count < COMPARED_LINES_MAX
             && match &mut entry.body {
                 Body::Memory(hit) => {
                     let is_bare = is_extracted(&hit.memory) && matches!(hit.memory.kind, Kind::Entity | Kind::Question);
@@ -166,7 +168,10 @@ pub(super) fn keep_useful(cx: &Context<'_>, entries: &mut Vec<Entry>) {
                             .iter()
                             .filter_map(start)
                             .any(|start| shown.contains(&start));
-                    !is_bare && !is_repeat && is_worth_telling(cx.source, &hit.memory)
+                    !is_bare
+                        && !is_repeat
+                        && is_worth_telling(cx.source, &hit.memory)
+                        && !is_others_taste(cx.rows, cx.request, &hit.memory)
                 }
                 Body::Turn(hit, other) => {
                     let is_loose = hit.turn.text.len() > LOOSE_CUT_BYTES && closeness(cx, &entry.hit) < CUT_FOR_ORDER;
@@ -184,6 +189,30 @@ pub(super) fn keep_useful(cx: &Context<'_>, entries: &mut Vec<Entry>) {
         count += usize::from(is_kept);
         is_kept
     });
+    keep_earliest(entries);
+    entries.truncate(LINES_MAX);
+}
+
+/// An error is diagnosed once. Those who meet it later quote it more closely, but their conversations only say that it was mended. So the
+/// earliest close conversation takes the place of the last one that is shown.
+fn keep_earliest(entries: &mut [Entry]) {
+    let time_of = |entry: &Entry| match &entry.body {
+        Body::Turn(hit, _) => Some(hit.turn.observed_at),
+        Body::Memory(_) => None,
+    };
+    let times = entries
+        .iter()
+        .enumerate()
+        .filter_map(|(position, entry)| Some((time_of(entry)?, position)));
+    let last_shown = entries
+        .iter()
+        .take(LINES_MAX)
+        .rposition(|entry| time_of(entry).is_some());
+    if let Some((_, earliest)) = times.min().filter(|(_, position)| *position >= LINES_MAX)
+        && let Some(last) = last_shown.filter(|last| *last > 0)
+    {
+        entries.swap(last, earliest);
+    }
 }
 
 /// Whether the person had more to say on the subject of a turn after its answer.

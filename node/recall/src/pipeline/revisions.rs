@@ -54,9 +54,7 @@ fn judge(cx: &Context<'_>, new: &Statement, old: &Statement, names: Option<&BTre
             _ => return None,
         },
         None if cosine >= cx.tuning.update_cosine && answers_anew(cx, new, old) => {
-            // "The Pro plan now costs 65" has the words of a change for the Team plan too. Whoever stores a note can say what it
-            // supersedes, so nothing is guessed between two notes.
-            if shows_change(&new.text, &old.claim) && !(new.stored && old.stored) {
+            if shows_change(&new.text, &old.claim) {
                 Revision::Replaces
             } else {
                 Revision::Precedes
@@ -64,6 +62,12 @@ fn judge(cx: &Context<'_>, new: &Statement, old: &Statement, names: Option<&BTre
         }
         None if cx.request.later_first && is_near && new.is_change() && new.asserts => Revision::Precedes,
         None => return None,
+    };
+    // "The Pro plan now costs 65" has the words of a change for the Team plan too. Whoever stores a note can say what it supersedes,
+    // so nothing is guessed between two notes.
+    let revision = match revision {
+        Revision::Replaces if new.stored && old.stored => Revision::Precedes,
+        other => other,
     };
     (!is_hypothetical(&new.text) && !is_about_sibling(&cx.request.query, old.terms(), &new.text)).then_some(revision)
 }

@@ -6,6 +6,7 @@ use waggle_config::limits::NODES_MAX;
 use waggle_domain::base::kind::Role;
 use waggle_domain::governance::repositories::ALL;
 use waggle_domain::graph::memory::{Memory, Vector};
+use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::passage::PassageFinder;
 use waggle_proto::wire::{self, NodeHit, PrimeItem, PrimeReply, PrimeRequest, PrimeSection, QueryRequest, ReadPoint};
@@ -67,6 +68,14 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
     call.read(move |engine, rows| {
         request.now = engine.now(rows);
         let index = fetched.index(engine)?;
+        if message.profile && message.lists_messages {
+            let (turns, omitted) = briefing::quotable_messages(fetched.source(engine, rows, &index), &request);
+            return Ok(PrimeReply {
+                messages: turns.into_iter().map(message_of).collect(),
+                lines_omitted: omitted as u32,
+                ..PrimeReply::default()
+            });
+        }
         if message.profile {
             return Ok(profile(fetched.source(engine, rows, &index), &request, budget.bytes));
         }
@@ -164,7 +173,23 @@ fn profile(source: Source<'_>, request: &Request, budget_bytes: usize) -> PrimeR
         reply.quotes.extend(quote(source.rows, &line));
     }
     reply.sections.push(section);
+    reply.messages = briefing::newest_messages(source, request)
+        .into_iter()
+        .map(message_of)
+        .collect();
     reply
+}
+
+fn message_of(turn: Turn) -> wire::TurnHit {
+    wire::TurnHit {
+        turn_id: turn.id.bytes().to_vec(),
+        scope: Some(wire::scope(&turn.scope)),
+        role: u32::from(turn.role.number()),
+        text: turn.text,
+        observed_at: turn.observed_at.0,
+        author: turn.author.0,
+        ..wire::TurnHit::default()
+    }
 }
 
 fn page(source: Source<'_>, request: &Request, folder: &str, omits_others: bool) -> PrimeReply {

@@ -184,6 +184,7 @@ pub(super) struct Fetched {
 pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request, Arc<Fetched>), CallError> {
     let (engine, shard) = (&call.engine, call.shard);
     let mut request = checked(&message, engine.clock.wall())?;
+    request.reader = message.first_prompt.map(|_| Arc::clone(&call.rights.viewer));
     // An explanation counts what the scope leaves out.
     let project_key = if request.explain {
         String::new()

@@ -17,7 +17,7 @@ use waggle_language::extract::first_words;
 use waggle_language::extract::secrets::find_secrets;
 use waggle_language::text::word_terms;
 use waggle_proto::wire::curation_request::{Add, Cited};
-use waggle_recall::briefing::Page;
+use waggle_recall::briefing::{Page, is_suggestion};
 use waggle_recall::episode::activity_of;
 
 use super::evidence::{Authority, Sources};
@@ -168,7 +168,10 @@ pub(super) fn new_memory(
     for old in replaced.iter().filter(|old| is_rule(old)) {
         if !sources.are_episodes || may_replace(old) || (is_new_rule && may_extend(old)) {
             inherited.extend([old.content.as_str(), "\n"]);
-        } else if is_new_rule && !word_terms(content).is_subset(&word_terms(&quote.turn.text)) {
+        } else if is_new_rule
+            && !is_suggestion(sources.rows, old)
+            && !word_terms(content).is_subset(&word_terms(&quote.turn.text))
+        {
             return Err(NOT_TYPED);
         }
     }
