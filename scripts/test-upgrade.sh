@@ -11,3 +11,4 @@ WAGGLE_OLD_BIN=${WAGGLE_OLD_BIN:-$(WAGGLE_PROFILE=dev scripts/build-release.sh "
 export WAGGLE_OLD_BIN
 cargo build --workspace --features waggle-tests/tools --bin waggle --test rolling_upgrade
 cargo test --workspace --features waggle-tests/tools --test rolling_upgrade -- --nocapture
+WAGGLE_BIN=$CARGO_TARGET_DIR/debug/waggle python3 -B tests/manual/run.py upgrading

@@ -128,6 +128,7 @@ if [ -n "$built" ]; then
     if wants compatibility; then
         step "compatibility: server" 300 scripts/with-dev.sh "$WAGGLE_BIN" -- python3 -B scripts/compatibility/server.py
     fi
+    wants docs && step "the manual's commands" 1200 python3 -B tests/manual/run.py
     if wants client; then
         step "client: install, update and hooks" 600 python3 -B scripts/client_platforms.py --program "$CARGO_TARGET_DIR/debug/waggle-client"
     fi
