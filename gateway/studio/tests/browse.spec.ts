@@ -8,6 +8,7 @@ import {
     expect,
     expectAccessible,
     inspector,
+    openDetails,
     openPage,
     results,
     show,
@@ -60,7 +61,7 @@ test("10,000 memories and 200 conversations are paged, filtered, changed and del
     await expect(rows(page).last()).toContainText("Shelf 0");
     await expect(button(page, "Next")).toBeDisabled();
 
-    await button(page, "preference").click();
+    await page.getByLabel("Kind").selectOption("preference");
     await expect(rows(page)).toHaveText([/<b>Short<\/b> reviews/]);
     await page.getByLabel("Select <b>Short").check();
     await button(page, "Retire selected").click();
@@ -69,7 +70,7 @@ test("10,000 memories and 200 conversations are paged, filtered, changed and del
     await page.getByLabel("Include closed").check();
     await expect(rows(page)).toHaveText([/closed/]);
 
-    await button(page, "preference").click();
+    await page.getByLabel("Kind").selectOption("All kinds");
     await page.getByLabel("Order").selectOption("Oldest first");
     await expect(rows(page).first()).toContainText("Shelf 0");
     await page.getByLabel("Select this page").check();
@@ -143,6 +144,7 @@ test("memories are joined through their conversation, and deleted with their sou
 
     await openPage(page, "All projects");
     await rows(page).getByRole("link", { name: "tea in the morning" }).click();
+    await openDetails(page);
     await expect(inspector(page).getByRole("img", { name: "Graph of" })).toBeVisible();
     await expectAccessible(page);
     await button(inspector(page), "Delete").click();

@@ -133,7 +133,9 @@ test("an upload has its date, and text in the place of an erased row waits for a
     await hana.call("POST", "/api/admin/erasures", { text: "Dmitri Volkov" });
 
     await upload(page, "Add documents", contacts("| Olga Berg | 444 |"));
-    await expect(outcomes(page)).toContainText(["Some text is held"]);
+    await expect(outcomes(page)).toContainText([
+        "The stored document stays as it is. Its new text may be what somebody has erased.",
+    ]);
     expect(await ask(hana, "phone of the lead")).not.toContain("Olga");
     await button(page, "Show held text").click();
     await expect(page.getByRole("dialog")).toContainText("Olga Berg");

@@ -1,7 +1,18 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { createKey } from "./dev-server.ts";
-import { button, expect, expectAccessible, inspector, openPage, results, signIn, test } from "./fixtures.ts";
+import {
+    button,
+    expect,
+    expectAccessible,
+    inspector,
+    noteText,
+    openDetails,
+    openPage,
+    results,
+    signIn,
+    test,
+} from "./fixtures.ts";
 
 test("create, edit, link and delete", async ({ page, api }) => {
     const target = await api.store("The ledger needs transactions");
@@ -21,6 +32,7 @@ test("create, edit, link and delete", async ({ page, api }) => {
     await dialog.getByText("More").click();
     await dialog.getByLabel("Reason").fill("Moved off peak");
     await button(dialog, "Save").click();
+    await openDetails(page);
     await expect(page.getByRole("list", { name: "Versions" }).getByRole("listitem")).toHaveText([
         /Version 2.*02:00.*Moved off peak/,
         /Version 1.*midnight/,
@@ -55,6 +67,7 @@ test("a concurrent edit is shown, and neither edit is lost", async ({ page, api 
     expect(await api.memory(id)).toMatchObject({ content: "Tokens expire after 5 minutes" });
     await expectAccessible(page);
     await button(dialog, "Save my changes anyway").click();
+    await openDetails(page);
     await expect(inspector(page)).toContainText("Version 3");
     expect(await api.memory(id)).toMatchObject({ content: "Tokens expire after 30 minutes", tags: ["security"] });
 
@@ -72,6 +85,7 @@ test("a memory is closed at a local time", async ({ page, api }) => {
     await page.getByRole("dialog").getByText("More").click();
     await page.getByLabel("Valid until").fill("2024-07-01T12:00");
     await button(page, "Save").click();
+    await openDetails(page);
     await expect(inspector(page)).toContainText("Valid untilJul 1, 2024, 12:00");
     expect(await api.memory(id)).toMatchObject({ valid_to: "2024-07-01T10:00:00.000Z" });
 });
@@ -79,13 +93,14 @@ test("a memory is closed at a local time", async ({ page, api }) => {
 test("an edit is undone at once, or later from the versions", async ({ page, api }) => {
     const id = await api.store("My territory is Bavaria");
     await signIn(page, api, `#memory=${id}`);
+    await openDetails(page);
     for (const way of ["Undo", "Restore this version"]) {
         await button(page, "Edit").click();
         await page.getByLabel("Content").fill(`My territory is Saxony, before ${way}`);
         await button(page, "Save").click();
-        await expect(inspector(page).getByRole("heading", { name: `before ${way}` })).toBeVisible();
+        await expect(noteText(page)).toHaveText(`My territory is Saxony, before ${way}`);
         await button(page, way).last().click();
-        await expect(inspector(page).getByRole("heading", { name: "My territory is Bavaria" })).toBeVisible();
+        await expect(noteText(page)).toHaveText("My territory is Bavaria");
     }
     expect(await api.memory(id)).toMatchObject({ content: "My territory is Bavaria", version: 5 });
 });
@@ -124,6 +139,7 @@ test("the inbox resolves a conflict and merges duplicates", async ({ page, api }
     expect(await api.memory(merged)).toMatchObject({ id: kept });
 
     await page.goto(`${api.url}/studio/#memory=${loser}`);
+    await openDetails(page);
     await page.getByRole("link", { name: "contradicts" }).click();
     await expect(inspector(page)).toContainText("Agreed in review");
     await button(page, "Keep both instead").click();

@@ -6,6 +6,8 @@ import {
     expectAccessible,
     inspector,
     linksAfterClick,
+    noteText,
+    openDetails,
     results,
     signIn,
     test,
@@ -26,6 +28,7 @@ test("search explains its hits, and replay highlights the evidence, by keyboard"
 
     await page.keyboard.press("ArrowDown");
     await page.keyboard.press("Enter");
+    await openDetails(page);
     await expect(inspector(page).locator("mark")).toHaveText(/^We decided to use PostgreSQL/);
     await expect(inspector(page)).toContainText(user_message);
     await expectAccessible(page);
@@ -56,9 +59,9 @@ test("the graph expands by neighbourhood and filters by type", async ({ page, ap
     await canvas.dblclick(await drawn(canvas, second));
     await expect(canvas).toHaveAccessibleName("Graph of 3 memories and 2 links");
     await canvas.click(await drawn(canvas, third));
-    await expect(inspector(page).getByRole("heading", { level: 2 })).toHaveText("Priya owns the budget");
+    await expect(noteText(page)).toHaveText("Priya owns the budget");
     await button(page, "Close inspector").click();
-    await button(page, "fact").click();
+    await page.getByLabel("Kind").selectOption("fact");
     await expect(canvas).toHaveAccessibleName("Graph of 2 memories and 0 links");
 });
 
@@ -118,5 +121,6 @@ test("a federated memory shows its origin site", async ({ page, dev }) => {
     const local = new Api(dev.url, dev.key);
     await expect.poll(async () => (await local.fetch("GET", `/api/graph/nodes/${id}`)).status).toBe(200);
     await signIn(page, dev, `#memory=${id}`);
+    await openDetails(page);
     await expect(inspector(page)).toContainText("Origin sitesite-2");
 });

@@ -118,15 +118,21 @@ export async function signInAtGateway(page: Page, link: string, secret: string):
     await expect(button(page, "Sign out")).toBeVisible();
 }
 
-/** The time of the last sign-out is no secret, and stays. */
+/** The time of the last sign-out and the mark that makes Studio wait for a click are no secrets, and stay. */
 export const storedInBrowser = (page: Page) =>
     page.evaluate(() =>
-        [sessionStorage, localStorage].flatMap(Object.keys).filter((key) => key !== "waggle-signed-out"),
+        [sessionStorage, localStorage]
+            .flatMap(Object.keys)
+            .filter((key) => !["waggle-signed-out", "waggle-waits"].includes(key)),
     );
 
 export const button = (scope: Page | Locator, name: string) => scope.getByRole("button", { name, exact: true });
 export const results = (page: Page) => page.getByRole("list", { name: "Results" }).getByRole("listitem");
 export const inspector = (page: Page) => page.getByRole("region", { name: "Inspector" });
+export const noteText = (page: Page) => inspector(page).locator(".note-text");
+
+/** They stay open for the tab's further notes. */
+export const openDetails = (page: Page) => inspector(page).getByText("Details", { exact: true }).click();
 
 /** Chooses an item of the first menu in `scope`, or of the one with this label. */
 export async function choose(

@@ -2,7 +2,7 @@ import { createHash, generateKeyPairSync, sign } from "node:crypto";
 import type { RequestListener } from "node:http";
 import { text } from "node:stream/consumers";
 import { Api, startDev, startGateway } from "./dev-server.ts";
-import { button, expect, forward, inspector, test } from "./fixtures.ts";
+import { button, expect, forward, inspector, openDetails, test } from "./fixtures.ts";
 
 /** A provider that logs in the user `ana` without asking, and requires PKCE. */
 function mockProvider(): RequestListener {
@@ -95,8 +95,9 @@ test("single sign-on through a provider on another origin", async ({ page, serve
         expect(page.url()).toBe(`${origin}/studio/#memory=${id}`);
         await page.getByLabel("Content").fill("The office is in Porto");
         await button(page, "Save").click();
+        await openDetails(page);
         await expect(inspector(page)).toContainText(/Version 2.*· ana/);
-        await expect(inspector(page).getByTitle("user:ana")).toHaveText("ana");
+        await expect(inspector(page).getByTitle("user:ana")).toHaveText(["ana", "ana"]);
     } finally {
         await Promise.all(gateways.map((gateway) => gateway.stop()));
         await cluster.stop();

@@ -226,7 +226,7 @@ test("a person is warned of their key's expiry, and writes to Personal", async (
     await expect(page.getByRole("dialog").getByLabel("Project")).toHaveValue("Personal");
     await page.getByLabel("Content").fill("I prefer tea");
     await button(page, "Create").click();
-    await expect(inspector(page)).toContainText("Personal");
+    await expect(inspector(page)).toContainText("About me");
     await expect(page.locator("body")).not.toContainText(".personal/");
     expect((await api.graph()).nodes).toMatchObject([{ project: (await me(api)).personal_project }]);
 });

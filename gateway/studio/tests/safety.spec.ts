@@ -1,5 +1,5 @@
 import { createKey } from "./dev-server.ts";
-import { button, expect, inspector, openPage, results, signIn, test } from "./fixtures.ts";
+import { button, expect, inspector, openDetails, openPage, results, signIn, test } from "./fixtures.ts";
 
 test("a read-only key can change nothing", async ({ page, dev, tenant, api }) => {
     const id = await api.store("We decided to use PostgreSQL", { node_type: "decision" });
@@ -14,6 +14,7 @@ test("a read-only key can change nothing", async ({ page, dev, tenant, api }) =>
     });
 
     await signIn(page, reader, `#memory=${id}`);
+    await openDetails(page);
     await expect(button(page, "Expand")).toBeVisible();
     for (const key of "nel") await page.keyboard.press(key);
     await expect(writeControls.or(page.getByRole("dialog"))).toHaveCount(0);
@@ -70,6 +71,7 @@ test("markup in every stored field stays text", async ({ page, dev, tenant, api 
         await expect(page.locator(".injected")).toHaveCount(0);
     };
     await signIn(page, api, `#memory=${id}`);
+    await openDetails(page);
     await expectText("label", "content", "first", "tag", "prompt", "reason", "project", "agent", "session", "other");
     await expect(inspector(page)).toContainText("<b class=injected>meta");
     for (const name of ["Edit", "Link", "Delete"]) {

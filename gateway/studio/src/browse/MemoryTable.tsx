@@ -1,11 +1,11 @@
 import type { FullMemory } from "../api/types.ts";
 import { hasOwnLabel } from "../graph/model.ts";
-import { Author } from "../ui/Author.tsx";
 import { MemoryBadges } from "../ui/badges.tsx";
 import { formatDate, shorten } from "../ui/format.ts";
 import { WithCode } from "../ui/highlight.tsx";
 import { href, toMemory } from "../ui/route.ts";
 import { Table } from "../ui/Table.tsx";
+import { Writer } from "../ui/Writer.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { NoteMenu } from "./NoteMenu.tsx";
 
@@ -16,12 +16,6 @@ interface Props {
     selected?: string[];
     /** Absent where none can be selected. */
     onSelect?: (ids: string[]) => void;
-}
-
-/** Whoever worded it last, as the filter has it. */
-function Writer({ memory: { author, updated_by, person } }: { memory: FullMemory }) {
-    if (updated_by && updated_by !== author) return <Author id={updated_by} />;
-    return author ? <Author id={author} person={person} /> : null;
 }
 
 export function MemoryTable({ memories, opened, selected = [], onSelect }: Props) {

@@ -16,6 +16,7 @@ import { href, navigate, toLink, toMemory } from "../ui/route.ts";
 import { CopyButton } from "../ui/Secret.tsx";
 import { useShortcut } from "../ui/shortcut.ts";
 import { Await, Empty } from "../ui/states.tsx";
+import { Writer } from "../ui/Writer.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { AlsoSaid } from "./AlsoSaid.tsx";
 import { CreateLink } from "./CreateLink.tsx";
@@ -119,15 +120,13 @@ export function MemoryInspector({ id, children, ...props }: Props & { children?:
     );
 }
 
-/** The writer is whoever worded the note last. */
 function Heading({ memory }: { memory: FullMemory }) {
-    const writer = memory.updated_by ?? memory.author;
     return (
         <>
             <span class="badges">
                 <StateBadges memory={memory} />
                 <span class="project">{labelOf(memory.project)}</span>
-                {writer && <Author id={writer} />}
+                <Writer memory={memory} />
                 <span class="project">{formatDate(memory.updated_at)}</span>
             </span>
             {hasOwnLabel(memory) && <h2 class="text">{memory.label}</h2>}

@@ -40,24 +40,26 @@ function tableAt(lines: string[], start: number): Found {
         return [end, <p class="text">{lines.slice(start, end).join("\n")}</p>];
     return [
         end,
-        <table>
-            <thead>
-                <tr>
-                    {header.map((cell) => (
-                        <th class="text">{cell}</th>
-                    ))}
-                </tr>
-            </thead>
-            <tbody>
-                {rows.map((row) => (
+        <div class="wide" role="group" aria-label="Table" tabIndex={0}>
+            <table>
+                <thead>
                     <tr>
-                        {header.map((_, at) => (
-                            <td class="text">{row[at]}</td>
+                        {header.map((cell) => (
+                            <th class="text">{cell}</th>
                         ))}
                     </tr>
-                ))}
-            </tbody>
-        </table>,
+                </thead>
+                <tbody>
+                    {rows.map((row) => (
+                        <tr>
+                            {header.map((_, at) => (
+                                <td class="text">{row[at]}</td>
+                            ))}
+                        </tr>
+                    ))}
+                </tbody>
+            </table>
+        </div>,
     ];
 }
 
