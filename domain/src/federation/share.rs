@@ -99,10 +99,19 @@ impl Sharing {
         values.map(|(_, bits)| Share::from_bits(*bits))
     }
 
-    /// The most specific stored rule that covers a name.
-    pub(crate) fn stored_rule<'a>(policy: &'a Policy, peer: &str, key: &str) -> Option<(&'a Pattern, Share)> {
-        let (pattern, bits) = policy.find_number(&format!("{PREFIX}{peer}"), key)?;
-        Some((pattern, Share::from_bits(*bits)))
+    /// For each peer, the most specific rule that covers one name, if that lets less cross than the rules for another name do.
+    #[doc(hidden)]
+    pub fn narrower_rules(policy: &Policy, covered: &str, other: &str) -> Vec<(String, Pattern)> {
+        let mut found = Vec::new();
+        for peer in Self::peers(policy) {
+            let Some((pattern, own)) = policy.find_number(&format!("{PREFIX}{peer}"), covered) else {
+                continue;
+            };
+            if Self::new(policy.clone(), peer).by_rules(other).bits() & !own != 0 {
+                found.push((peer.to_owned(), pattern.clone()));
+            }
+        }
+        found
     }
 
     fn with_entries(projects: Arc<Entries>, policy: Policy, peer: &str) -> Self {
@@ -427,6 +436,26 @@ fn default_namespace() -> Pattern {
 mod tests {
     use super::*;
     use crate::governance::members::Entry;
+
+    #[test]
+    fn a_rule_is_narrower_if_it_withholds_anything_that_the_other_name_shares() {
+        let both = Share {
+            send: true,
+            receive: true,
+            ..Share::default()
+        };
+        let with_turns = Share { turns: true, ..both };
+        for (wide, own, count) in [
+            (both, Share::default(), 1),
+            (with_turns, both, 1),
+            (both, with_turns, 0),
+        ] {
+            let mut policy = Policy::default();
+            policy.set("share.tokyo", "*".parse().unwrap(), Some(wide.bits()));
+            policy.set("share.tokyo", "care".parse().unwrap(), Some(own.bits()));
+            assert_eq!(Sharing::narrower_rules(&policy, "care", "support").len(), count);
+        }
+    }
 
     #[test]
     fn the_teams_lines_follow_their_own_rule_unless_it_is_older_or_default_is_excluded() {

@@ -26,7 +26,7 @@ pub use edit::{Circumstances, Edit, Refusal, Report};
 pub use follow::{Decision, Decisions};
 pub use limits::PROJECTS_MAX;
 pub use list::List;
-pub use rules::StrayRule;
+pub use rules::{NarrowerShares, StrayRule};
 pub use standing::{Denial, Membership, Standings};
 pub use stored::PolicyView;
 

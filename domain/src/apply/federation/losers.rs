@@ -2,9 +2,9 @@
 //!
 //! # Two edits of one note
 //!
-//! A note says "The office opens at 8". While the link is down, Berlin edits it to "at 9" on Monday, and Lisbon to "at 10" on
-//! Tuesday. Neither edit has seen the other. Once the link is back, the note's [`Record`] therefore has two *heads* at both
-//! sites, ordered by their clocks.
+//! A note, which the code calls a [`Memory`], says "The office opens at 8". While the link is down, Berlin edits it to
+//! "at 9" on Monday, and Lisbon to "at 10" on Tuesday. Neither edit has seen the other. Once the link is back, the note's [`Record`]
+//! therefore has two *heads*, or newest revisions, at both sites, ordered by their clocks.
 //!
 //! * The later head wins. The note keeps its ID, and says "at 10" at both sites.
 //! * "At 9" is the *loser*. [`Records::keep_losers`] stores that text as a new memory, the *conflict copy*, and opens a conflict
@@ -12,7 +12,8 @@
 //! * Each site derives the copy's ID from the losing revision, so both make the same copy without talking to each other.
 //! * If somebody deletes the copy, [`Records::remove_lost_text`] also takes "at 9" out of the note's history.
 //!
-//! An edit also loses if the other site has merged the note into another meanwhile. Equal texts make no copy.
+//! An edit also loses if the other site has meanwhile folded the note into a duplicate, which this file calls a *merge*. Equal texts
+//! make no copy.
 //!
 //! # Two notes that replace each other
 //!

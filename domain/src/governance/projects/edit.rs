@@ -65,6 +65,7 @@ pub struct Circumstances<'a> {
     pub sites_of: &'a dyn Fn(&str) -> BTreeMap<String, i64>,
     /// The rules that must hold under a new name too.
     pub policies: &'a Policies,
+    pub narrower_shares: super::NarrowerShares,
     /// A name that is neither listed nor in use is no slip.
     pub accepts_new_names: bool,
 }

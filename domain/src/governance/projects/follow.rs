@@ -310,7 +310,13 @@ impl Projects {
         for other in &decision.other_names {
             if !self.follow_name(name, other, cx) {
                 let key = name_key(other);
-                let stray = stray_rules(cx.policies, &key, &self.list.key_of(name), cx.in_use.contains_key(&key));
+                let stray = stray_rules(
+                    cx.policies,
+                    cx.narrower_shares,
+                    &key,
+                    &self.list.key_of(name),
+                    cx.in_use.contains_key(&key),
+                );
                 let why = match stray.first() {
                     Some(stray) => format!("here {stray}"),
                     None => "this site uses that name otherwise".to_owned(),

@@ -6,7 +6,6 @@ use std::fmt;
 
 use super::{List, path_of};
 use crate::base::scope::{name_key, namespace_of};
-use crate::federation::Sharing;
 use crate::governance::members;
 use crate::governance::policy::{Pattern, Policies, Policy};
 use crate::governance::repositories;
@@ -14,6 +13,9 @@ use crate::governance::repositories;
 const NAMESPACE_QUOTAS: &str = "quota.namespace.";
 /// The settings whose patterns are no namespaces, or which are compared in their own way.
 const NOT_COMPARED: [&str; 4] = [members::PREFIX, repositories::SECTION, "quota.", "share"];
+
+/// Finds the share rules that cover the first name, and let less of it cross than of the second. Each comes with its peer.
+pub type NarrowerShares = fn(&Policy, &str, &str) -> Vec<(String, Pattern)>;
 
 /// A rule that covers one name of a project, and treats another differently.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -74,12 +76,18 @@ impl List {
     }
 
     /// The stray rules of all projects with several names. `in_use` has the keys that hold memory.
-    pub fn stray_rules(&self, policies: &Policies, in_use: &BTreeMap<String, String>) -> BTreeSet<StrayRule> {
+    pub fn stray_rules(
+        &self,
+        policies: &Policies,
+        narrower: NarrowerShares,
+        in_use: &BTreeMap<String, String>,
+    ) -> BTreeSet<StrayRule> {
         let mut found = BTreeSet::new();
         for (further, stored) in self.aliases() {
             let further = name_key(further);
             found.extend(stray_rules(
                 policies,
+                narrower,
                 &further,
                 &name_key(stored),
                 in_use.contains_key(&further),
@@ -90,14 +98,20 @@ impl List {
 }
 
 /// The rules that cover a further name and not the stored one. In a join both names hold memory, so both directions count.
-pub(super) fn stray_rules(policies: &Policies, further: &str, stored: &str, is_join: bool) -> Vec<StrayRule> {
-    let mut found = stray_exclusions(&policies.tenant, further, stored);
+pub(super) fn stray_rules(
+    policies: &Policies,
+    narrower: NarrowerShares,
+    further: &str,
+    stored: &str,
+    is_join: bool,
+) -> Vec<StrayRule> {
+    let mut found = stray_exclusions(&policies.tenant, narrower, further, stored);
     // A name such as "Customer Care" lies in `default`, and nobody means that project by a rule for `default`.
     if is_join || namespace_of(further) == further {
         found.extend(stray_settings(policies, further, stored));
     }
     if is_join {
-        found.extend(stray_exclusions(&policies.tenant, stored, further));
+        found.extend(stray_exclusions(&policies.tenant, narrower, stored, further));
         found.extend(stray_settings(policies, stored, further));
     }
     found
@@ -151,19 +165,13 @@ fn stray_settings(policies: &Policies, covered: &str, missed: &str) -> Vec<Stray
 }
 
 /// A rule that shares more than the other name's leaks nothing by missing it.
-fn stray_exclusions(policy: &Policy, covered: &str, missed: &str) -> Vec<StrayRule> {
+fn stray_exclusions(policy: &Policy, narrower: NarrowerShares, covered: &str, missed: &str) -> Vec<StrayRule> {
     let mut found = Vec::new();
-    for peer in Sharing::peers(policy) {
-        let Some((pattern, own)) = Sharing::stored_rule(policy, peer, covered) else {
-            continue;
-        };
-        let other = Sharing::new(policy.clone(), peer).by_rules(missed);
-        let is_narrower = (other.send && !own.send) || (other.receive && !own.receive);
-        let withholds = (other.turns && !own.turns) || (other.transit && !own.transit);
-        if (is_narrower || withholds) && !covers(pattern, missed) {
+    for (peer, pattern) in narrower(policy, covered, missed) {
+        if !covers(&pattern, missed) {
             found.push(StrayRule {
-                kind: RuleKind::Exclusion(peer.to_owned()),
-                pattern: pattern.clone(),
+                kind: RuleKind::Exclusion(peer),
+                pattern,
                 missed: missed.to_owned(),
             });
         }
@@ -200,7 +208,7 @@ mod tests {
     #[test]
     fn a_rule_is_stray_if_the_other_name_gets_another_value() {
         type Rules = &'static [(&'static str, &'static str, i64)];
-        let cases: [(Rules, bool, usize); 9] = [
+        let cases: [(Rules, bool, usize); 7] = [
             (&[("approvals.hold", "care", 1)], false, 1),
             (
                 &[("approvals.hold", "care/*", 1), ("approvals.hold", "support", 1)],
@@ -216,8 +224,6 @@ mod tests {
             (&[("approvals.hold", "support", 1)], true, 1),
             (&[("quota.namespace.memories", "care", 9)], false, 1),
             (&[("quota.agent.memories", "care", 9)], false, 0),
-            (&[("share.tokyo", "*", 3), ("share.tokyo", "care", 0)], false, 1),
-            (&[("share.tokyo", "care", 3)], false, 0),
         ];
         for (rules, is_join, count) in cases {
             let mut policies = Policies::default();
@@ -225,7 +231,8 @@ mod tests {
                 policies.tenant.set(setting, pattern.parse().unwrap(), Some(*value));
             }
             let in_use = BTreeMap::from_iter(is_join.then(|| ("care".to_owned(), "care".to_owned())));
-            assert_eq!(renamed().stray_rules(&policies, &in_use).len(), count, "{rules:?}");
+            let found = renamed().stray_rules(&policies, |_, _, _| Vec::new(), &in_use);
+            assert_eq!(found.len(), count, "{rules:?}");
         }
     }
 }

@@ -11,6 +11,7 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::scope::namespace_of;
 use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::federation::Sharing;
 use waggle_domain::governance::audit::CLUSTER_TENANT;
 use waggle_domain::governance::policy::{Pattern, Policies, Policy};
 use waggle_domain::governance::projects::Projects;
@@ -440,7 +441,9 @@ fn strays_of_cluster(directory: &Directory, cluster: &Policy) -> Vec<String> {
             tenant: own.clone(),
             cluster: cluster.clone(),
         };
-        let strays = Projects::of(&policies).list().stray_rules(&policies, &BTreeMap::new());
+        let strays = Projects::of(&policies)
+            .list()
+            .stray_rules(&policies, Sharing::narrower_rules, &BTreeMap::new());
         warnings.extend(strays.iter().map(|stray| format!("in {tenant}, {stray}")));
     }
     if warnings.len() > STRAYS_SHOWN_MAX {

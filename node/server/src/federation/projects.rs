@@ -235,7 +235,7 @@ fn plan(
         cluster: request.earlier_cluster.unwrap_or(&cluster).clone(),
     };
     let before = Projects::of(&policies);
-    let known_strays = before.list().stray_rules(&policies, in_use);
+    let known_strays = before.list().stray_rules(&policies, Sharing::narrower_rules, in_use);
     policies.cluster = cluster;
     if let Some(first) = request.first {
         first(&mut policies.tenant);
@@ -255,6 +255,7 @@ fn plan(
         in_use,
         sites_of: &sites_of,
         policies: &policies,
+        narrower_shares: Sharing::narrower_rules,
         accepts_new_names: request.accepts_new_names,
     };
     let edited = Projects::of(&policies).edit(&before, request.edits, &circumstances);
@@ -267,7 +268,7 @@ fn plan(
     // A file or a whole list of aliases gives names without a rename. What was stray before must not block every later change.
     let is_file = request.first.is_some();
     if is_file || request.edits.iter().any(|edit| matches!(edit, Edit::SetAliases(_))) {
-        for stray in after.list().stray_rules(&policies, in_use) {
+        for stray in after.list().stray_rules(&policies, Sharing::narrower_rules, in_use) {
             if !known_strays.contains(&stray) {
                 let field = if is_file { "policy" } else { "aliases" };
                 return Err(CallError::invalid(field, format!("refused, because {stray}")));

@@ -73,9 +73,13 @@ impl Site {
             cluster: self.cluster_policy().await?,
         };
         let projects = Projects::of(&policies);
-        let known = projects.list().stray_rules(&policies, &BTreeMap::new());
+        let known = projects
+            .list()
+            .stray_rules(&policies, Sharing::narrower_rules, &BTreeMap::new());
         change(&mut policies.tenant);
-        let found = projects.list().stray_rules(&policies, &BTreeMap::new());
+        let found = projects
+            .list()
+            .stray_rules(&policies, Sharing::narrower_rules, &BTreeMap::new());
         Ok(found.difference(&known).map(ToString::to_string).collect())
     }
 
