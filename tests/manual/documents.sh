@@ -66,10 +66,6 @@ before() {
             prints 'release hr/contacts.md' command waggle erase --stdin <<< '555 0142'
             sed -i 's/Hana on 555 0142/the duty manager/' wiki/hr/contacts.md
             ;;
-        6:*)
-            WAGGLE_KEY=$(new_key Ana --person "$(id_of Ana)" --scopes graph:read,graph:write,admin:read,admin:write)
-            export WAGGLE_KEY
-            ;;
     esac
     if [[ $1 == *'# in CI' ]]; then export WAGGLE_KEY=$ci; fi
 }

@@ -1,5 +1,7 @@
 //! Reads a workbook. anydoc leaves out what is hidden and formats the numbers, but knows nothing of fonts.
 
+use std::collections::HashSet;
+
 use anydoc::Format;
 use anydoc::model::{Block, CellSlot, Document, Inline, Style};
 use roxmltree::Node;
@@ -29,6 +31,7 @@ pub(crate) fn read(bytes: &[u8], report: &mut Report) -> Result<Document, Error>
     let mut cells = Cells {
         looks: cell_looks(styles.root_element()),
         strings: strings.root_element().children().filter(Node::is_element).collect(),
+        unchanged: HashSet::new(),
         has_struck_number: false,
         marks_numbers: false,
     };
@@ -181,6 +184,8 @@ fn cell_looks(styles: Node<'_, '_>) -> Vec<(Look, bool)> {
 struct Cells<'a, 'input> {
     looks: Vec<(Look, bool)>,
     strings: Vec<Node<'a, 'input>>,
+    /// The styles and shared strings that need no repair together. Thousands of cells may repeat one long string.
+    unchanged: HashSet<(String, String)>,
     has_struck_number: bool,
     /// This is the second reading.
     marks_numbers: bool,
@@ -272,8 +277,17 @@ impl Repair for Cells<'_, '_> {
             }
             _ => return None,
         };
+        let shared = value.filter(|_| node.value("t") == "s");
+        let key = shared.map(|number| (node.value("s").to_owned(), number.to_owned()));
+        if key.as_ref().is_some_and(|key| self.unchanged.contains(key)) {
+            return None;
+        }
         let text = with_weight(shown(string, look));
-        (text != string.words()).then(|| new_cell(node, &text))
+        if text != string.words() {
+            return Some(new_cell(node, &text));
+        }
+        self.unchanged.extend(key);
+        None
     }
 }
 

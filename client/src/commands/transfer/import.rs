@@ -109,7 +109,10 @@ pub fn import(args: Import) -> Result<()> {
     output.show(&report, || describe(&report, detail))?;
     check_complete(&report)?;
     if is_strict && held > 0 {
-        let what = format!("{held} of the pages are held, and stay as they were");
+        let what = match held {
+            1 => "1 page is held, and stays as it was".to_owned(),
+            _ => format!("{held} pages are held, and stay as they were"),
+        };
         let next = "check their new text and store it with --release PAGE";
         return Err(Failure::new(failure::PARTIAL, what).next(next).into());
     }
@@ -121,9 +124,11 @@ fn usage<T>(what: &str) -> Result<T> {
 }
 
 impl Import {
-    /// Only an administrator may bring deleted memories back, and their ordinary sign-in lacks that right.
+    /// Only an administrator may bring deleted memories back or release a shared page, and their ordinary sign-in lacks that right.
     fn connect(&self) -> Result<Client> {
-        if self.how.undelete
+        let is_personal = self.how.project.as_deref() == Some(".personal");
+        let releases = (self.release_all || !self.release.is_empty()) && !is_personal;
+        if (self.how.undelete || releases)
             && !self.client.names_key()
             && let Ok(administrator) = self.client.as_administrator()
         {
