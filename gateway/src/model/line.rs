@@ -108,7 +108,7 @@ impl Lines<'_> {
             || memory.has_old_label
             || memory.content.to_lowercase().contains(&memory.label.to_lowercase());
         let keeps_lines = self.names.keeps_line_breaks && text.trim().contains('\n');
-        let text = if has_label {
+        let text = if has_label || (keeps_lines && is_start_of(&memory.label, text)) {
             text.to_owned()
         } else if keeps_lines && !attributes.is_document() {
             format!("{}:\n{text}", memory.label)
@@ -358,6 +358,12 @@ fn line(id: &[u8], at: i64, marks: &[String], text: &str) -> String {
     let line = format!("{} {date} {marks} {text}", Handle::of(id));
     let words: Vec<&str> = line.split(is_separator).filter(|word| !word.is_empty()).collect();
     words.join(" ")
+}
+
+/// A label that a client has cut from a script has its commands on one line, where they would mean something else.
+fn is_start_of(label: &str, text: &str) -> bool {
+    let start = String::from_iter(label.trim_end_matches(['…', '.']).split_whitespace());
+    String::from_iter(text.split_whitespace()).starts_with(&start)
 }
 
 /// A section of one line follows its label on the same line.

@@ -148,12 +148,15 @@ impl Operation for GetContext {
             }
             query => related(cx, scope, query).await?,
         };
-        let related = prompt.choose(RELATED, related, bytes_max);
-        prompt.add(RELATED, &related.concat());
-        let heading = if related.is_empty() { RELATED } else { "" };
-        let newest = newest(cx, found.messages, self.query.0.trim()).await;
-        let newest = prompt.choose(heading, newest, bytes_max);
-        prompt.add(heading, &newest.concat());
+        let related = prompt.choose(RELATED, related, bytes_max).concat();
+        prompt.add(RELATED, &related);
+        // Without a query, a program may cache the whole text, which must then not change with each message.
+        if !self.query.0.trim().is_empty() {
+            let heading = if related.is_empty() { RELATED } else { "" };
+            let newest = newest(cx, found.messages, self.query.0.trim()).await;
+            let newest = prompt.choose(heading, newest, bytes_max);
+            prompt.add(heading, &newest.concat());
+        }
         let text = if prompt.text == PREAMBLE {
             String::new()
         } else {

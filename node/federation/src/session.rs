@@ -159,7 +159,7 @@ impl Session {
         let _ = self.remote(&tenant, request::Kind::Fetch(Keys::default())).await;
     }
 
-    /// Calls the leader of a tenant's shard at this site.
+    /// Calls the leader of a tenant's shard at this site. `node/server/src/federation/shard.rs` serves the call there.
     pub(crate) async fn local(&self, tenant: &TenantId, kind: call::Kind) -> Result<Reply, Error> {
         let call = Call {
             tenant: tenant.to_string(),

@@ -1,9 +1,10 @@
 //! What may be added to a coding agent's prompt. Nobody asked for it, so the default is nothing.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_domain::base::id::{Item, MemoryId, TurnId};
 use waggle_domain::base::kind::{Kind, Role};
+use waggle_domain::base::time::Millis;
 use waggle_domain::graph::episode::Activity;
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::curation::is_extracted;
@@ -125,6 +126,7 @@ pub(super) fn keep_close(cx: &Context<'_>, floor: f32, hits: &mut Vec<Hit>, outd
     } else {
         Vec::new()
     };
+    let diagnosis = earliest_of_many(cx, hits, floor);
     let floor = floor.max(BEST_SHARE * hits.iter().map(|hit| closeness(cx, hit)).fold(0.0, f32::max));
     let replaced = hits
         .iter()
@@ -132,8 +134,32 @@ pub(super) fn keep_close(cx: &Context<'_>, floor: f32, hits: &mut Vec<Hit>, outd
     let mut position = 0;
     hits.retain(|hit| {
         position += 1;
-        closeness(cx, hit) >= floor || revisions.contains(&hit.item) || (position == 1 && replaced.is_some())
+        closeness(cx, hit) >= floor
+            || revisions.contains(&hit.item)
+            || diagnosis.contains(&hit.item)
+            || (position == 1 && replaced.is_some())
     });
+}
+
+/// The hits of the earliest close conversation, if more are close than can be shown. See [`keep_earliest`].
+fn earliest_of_many(cx: &Context<'_>, hits: &[Hit], floor: f32) -> Vec<Item> {
+    let mut conversations: BTreeMap<String, Vec<(Millis, Item)>> = BTreeMap::new();
+    for hit in hits.iter().filter(|hit| closeness(cx, hit) >= BEST_SHARE * floor) {
+        // The index folds a turn into the memories that were extracted from it.
+        let said_in = match hit.item {
+            Item::Turn(id) => Some(id),
+            Item::Memory(_) => hit.turns.first().copied(),
+        };
+        if let Some(turn) = said_in.and_then(|id| cx.rows.turn_row(id)) {
+            let of_conversation = conversations.entry(turn.scope.session_id).or_default();
+            of_conversation.push((turn.observed_at, hit.item));
+        }
+    }
+    if conversations.len() <= LINES_MAX {
+        return Vec::new();
+    }
+    let earliest = conversations.into_values().min_by_key(|turns| turns[0].0);
+    earliest.into_iter().flatten().map(|(_, item)| item).collect()
 }
 
 /// The leading hits that are newer than the first close one. They may revise it in other words, so they can be less close.
