@@ -37,9 +37,13 @@ async fn released_data_opens_whole_and_a_release_ends_the_wait_of_its_held_text(
     let dev = fixture.start("data")?;
     assert_whole(&fixture, &dev).await?;
     let link: Value = serde_json::from_str(&fixture.run(&dev, "site show lyon --json")?)?;
-    for field in ["role", "rules"] {
-        assert!(!link[field].is_null(), "{link}");
-        assert_eq!(link[field], fixture.recorded["main_office"][field]);
+    for field in ["peer_role", "rules"] {
+        let pointer = format!("/peers/0/feeds/0/{field}");
+        assert!(link.pointer(&pointer).is_some(), "{link}");
+        assert_eq!(
+            link.pointer(&pointer),
+            fixture.recorded["main_office"].pointer(&pointer)
+        );
     }
 
     let admin = fixture.person(&dev, "admin_key")?;

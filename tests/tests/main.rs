@@ -11,6 +11,7 @@ mod briefing;
 mod cluster;
 mod connections;
 mod curate;
+mod daily;
 mod decommission;
 mod deploying_page;
 mod documents;

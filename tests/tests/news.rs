@@ -94,7 +94,7 @@ async fn the_briefing_names_its_caller_and_a_default_project_points_to_the_other
     ] {
         let call = json!({"name": "query_graph", "arguments": arguments});
         let reply = ben.rpc("/mcp/agent?project=support", "tools/call", call).await?;
-        assert_eq!(reply.contains("other projects"), has_advice, "{reply}");
+        assert_eq!(reply.contains("the project .all"), has_advice, "{reply}");
         assert_eq!(reply.contains("September"), has_answer, "{reply}");
     }
     Ok(())

@@ -86,42 +86,14 @@ fn a_section_with_a_later_id_is_held_too() {
 }
 
 #[test]
-fn single_files_are_held_until_an_administrator_has_released_one() {
-    let mut old = Shard::new("uploads");
-    old.import(&[("a.md", NIGHT), LUNCH]);
-    old.erase_text("Volkov");
-    let mut new = old.exported();
-    new.is_whole_folder = false;
-    let changed = NIGHT.replace('1', "2");
-    assert_eq!(import(&mut new, &[("b.md", &changed)]), ["b.md"]);
-    assert_eq!(import(&mut new, &[("c.md", DAY)]), ["c.md"]);
-    new.release = Release::Administrator;
-    new.import(&[("c.md", DAY)]);
-    new.release = Release::Nobody;
-    assert!(import(&mut new, &[("d.md", "Dogs are welcome.")]).is_empty());
-    assert_eq!(import(&mut new, &[("b.md", &changed)]), ["b.md"]);
-    assert!(has(&new, "desk") && has(&new, "Dogs") && !has(&new, "Volkov"));
-}
-
-#[test]
-fn another_source_is_not_held_for_a_section_whose_page_is_left() {
+fn only_the_pages_with_text_that_the_export_lacked_wait() {
     let mut old = Shard::new("wiki");
-    old.import(&[("a.md", &format!("{NIGHT}{DAY}"))]);
+    old.import(&[LUNCH, ("d.md", DAY), ("z.md", NIGHT)]);
     old.erase_text("Volkov");
     let mut new = old.exported();
-    new.source.name = "policies".to_owned();
-    assert!(import(&mut new, &[LUNCH]).is_empty());
-}
-
-#[test]
-fn other_changes_are_stored_if_every_removed_section_is_found() {
-    let mut old = Shard::new("wiki");
-    old.import(&[LUNCH, ("z.md", NIGHT)]);
-    old.erase_text("Volkov");
-    let mut new = old.exported();
-    let folder = [("a.md", DAY), (LUNCH.0, "# Lunch\nIt is at one.\n"), ("z.md", NIGHT)];
-    assert_eq!(import(&mut new, &folder), ["z.md"]);
-    assert!(has(&new, "desk") && has(&new, "at one"));
+    let folder = [("d.md", DAY), (LUNCH.0, "# Lunch\nIt is at one.\n"), ("z.md", NIGHT)];
+    assert_eq!(import(&mut new, &folder), ["m.md", "z.md"]);
+    assert!(has(&new, "desk") && has(&new, "noon") && !has(&new, "Volkov"));
 }
 
 #[test]
@@ -153,21 +125,9 @@ fn a_later_export_with_another_tombstone_starts_another_first_import() {
     old.erase_text("Volkov");
     new.import_export_of(&old);
     assert_eq!(import(&mut new, &[("b.md", NIGHT), LUNCH]), ["b.md"]);
+    assert!(import(&mut new, &[LUNCH]).is_empty());
     new.import_export_of(&old);
-    assert_eq!(import(&mut new, &[("b.md", NIGHT), ("c.md", DAY), LUNCH]), ["b.md"]);
-}
-
-#[test]
-fn a_page_that_returns_later_is_held_whole_if_one_of_its_sections_is_found() {
-    let mut old = Shard::new("wiki");
-    old.import(&[("a.md", &format!("{NIGHT}{DAY}")), LUNCH]);
-    old.erase_text("Volkov");
-    old.import(&[LUNCH]);
-    let mut new = old.exported();
-    new.import(&[LUNCH]);
-    let page = format!("{}{DAY}", NIGHT.replace('1', "2"));
-    assert_eq!(import(&mut new, &[("a.md", &page), LUNCH]), ["a.md"]);
-    assert!(!has(&new, "Volkov"));
+    assert!(import(&mut new, &[("c.md", DAY), LUNCH]).is_empty());
 }
 
 #[test]

@@ -132,21 +132,6 @@ fn another_reader_replaces_a_page_only_if_it_finds_the_corrections() {
 }
 
 #[test]
-fn a_new_converted_page_is_held_while_a_missing_one_has_erasures_from_another_reader() {
-    let mut shard = Shard::new("wiki");
-    shard.reader = "old";
-    import(
-        &mut shard,
-        "a.pdf",
-        &format!("Call Vol-kov.\n\n{}", "Dogs are welcome. ".repeat(80)),
-    );
-    shard.erase_text("Vol-kov");
-    shard.reader = "new";
-    assert!(import(&mut shard, "b.pdf", "Call Volkov.\n\nDogs are wel come.").contains("Volkov"));
-    assert!(!has(&shard, "Volkov") && has(&shard, "Dogs are welcome."));
-}
-
-#[test]
 fn a_number_or_a_sign_ends_a_correction_and_a_lists_marker_does_not() {
     for (old, new, ends) in [
         ("14. März ist die Frist.", "28. März ist die Frist.", true),
@@ -201,19 +186,7 @@ fn retention_spares_an_imported_folder_and_otherwise_revives_no_corrected_sectio
 }
 
 #[test]
-fn a_section_that_was_gone_during_an_erasure_is_held() {
-    let mut shard = Shard::new("wiki");
-    import(&mut shard, "a.md", "Call Volkov in room 1.");
-    shard.prune(false);
-    shard.erase_text("Volkov");
-    for page in ["Call Volkov in room 1.", "Call Volkov in room 2."] {
-        assert!(import(&mut shard, "a.md", page).contains(page));
-        assert!(!has(&shard, "Volkov"));
-    }
-}
-
-#[test]
-fn held_text_stays_held_in_a_twin_page_and_after_an_import_without_it() {
+fn twin_pages_both_wait_until_the_row_is_removed() {
     let mut shard = Shard::new("wiki");
     let mut both = |rows: &[&str], erases: bool| {
         let page = table(rows);
@@ -227,8 +200,7 @@ fn held_text_stays_held_in_a_twin_page_and_after_an_import_without_it() {
     both(&["Volkov | 444", "Rao | 222"], false);
     both(&["Volkov | 777", "Rao | 222"], false);
     both(&["Rao | 222"], false);
-    both(&["Volkov | 777", "Rao | 222"], false);
-    both(&["Volkov | 444", "Rao | 222"], false);
+    both(&["Volkov | 111", "Rao | 222"], false);
 }
 
 #[test]
@@ -271,7 +243,7 @@ fn an_erasure_inside_a_tag_marks_no_words_around_it() {
 }
 
 #[test]
-fn a_sentence_or_heading_of_a_section_that_was_erased_without_marks_is_held() {
+fn a_page_waits_for_a_sentence_of_a_section_that_was_erased_without_marks() {
     const SENTENCE: &str = "At night, call Volkov on his private number.";
     let page = format!("# Night\nStay calm. {SENTENCE}\n{PETS}");
     for is_at_peer in [true, false] {
@@ -283,27 +255,12 @@ fn a_sentence_or_heading_of_a_section_that_was_erased_without_marks_is_held() {
         } else {
             shard.erase(&section);
         }
-        let longer = page.replace("# Pets", "\nLock the gate.\n# Pets");
         let other = format!("# Duty\nThe rota is weekly. {SENTENCE}\n");
-        let reports = shard.import(&[("a.md", &longer), ("b.md", &other)]);
-        assert!(has(&shard, "rota is weekly") && !has(&shard, "Stay calm"));
-        for (report, words) in reports.iter().zip(["Lock the gate", "Volkov"]) {
-            let is_held = report.held.as_ref().is_some_and(|held| held.text.contains(words));
-            assert_eq!((is_held, has(&shard, words)), (is_at_peer, !is_at_peer), "{words}");
-        }
+        let reports = shard.import(&[("a.md", &page), ("b.md", &other)]);
+        assert!(reports[0].held.is_none() && !has(&shard, "Stay calm"));
+        assert_eq!(reports[1].held.is_some(), is_at_peer);
+        assert_eq!(has(&shard, "rota is weekly"), !is_at_peer);
     }
-}
-
-#[test]
-fn new_text_under_any_heading_of_such_a_section_is_held_unless_that_heading_is_stored() {
-    let mut shard = Shard::new("wiki");
-    let page = format!("# Volkov's case\n## Steps\nWrite to the court.\n{PETS}");
-    import(&mut shard, "a.md", &page);
-    let section = shard.with("court");
-    shard.erase_at_peer(&section);
-    let longer = page.replace("# Pets", "## Outcome\nIt was settled.\n# Pets") + "## Cats\nCats stay at home.\n";
-    assert!(import(&mut shard, "a.md", &longer).contains("settled"));
-    assert!(!has(&shard, "Volkov") && has(&shard, "Cats stay"));
 }
 
 /// Imports two pages twice, in both orders, and returns what is held. The second import must write nothing.

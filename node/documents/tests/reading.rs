@@ -27,10 +27,13 @@ fn every_part_of_a_table_has_its_header_and_no_row_is_lost() {
 }
 
 #[test]
-fn the_rest_of_a_long_row_stays_in_its_column() {
+fn the_rest_of_a_long_row_stays_in_its_column_and_has_the_rows_name() {
     let header = "| Role | Duties |\n|---|---|\n";
     let parts = sections("a.md", &format!("{header}| Lead | {}|\n", "plans ".repeat(250)));
-    assert!(parts[1].starts_with(&format!("a.md\n{header}| | plans")), "{parts:?}");
+    assert!(
+        parts[1].starts_with(&format!("a.md\n{header}| Lead | … |\n| | plans")),
+        "{parts:?}"
+    );
 }
 
 #[test]

@@ -211,7 +211,8 @@ impl Shard {
         }
         let importer = author();
         let note = note_of_last_file(&Import::new(self.rows(), &self.source, &importer, self.now()));
-        if let Some(note) = note.filter(|_| self.is_whole_folder) {
+        let waits = |report: &PageReport| report.held.as_ref().is_some_and(|held| !held.is_released);
+        if let Some(note) = note.filter(|_| self.is_whole_folder && !reports.iter().any(waits)) {
             self.run(Command::ChangeSections(Box::new(note)), author());
         }
         let mut left = Inventory::of(self.rows(), &self.source).pages;

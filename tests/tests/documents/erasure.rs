@@ -107,7 +107,8 @@ async fn an_erased_section_stays_out_of_a_renamed_page_and_of_other_imports() ->
         .erase(&format!("--memory {}", office.id_of("zq4711").await?), "")
         .await?;
 
-    std::fs::remove_file(office.path("wiki/help.md"))?;
+    std::fs::rename(office.path("wiki/help.md"), office.path("wiki/desk.md"))?;
+    office.import("wiki").await?;
     office.write(
         "wiki/desk.md",
         format!("# Night\nThe code is zq4711. Use it once.\n{rest}"),

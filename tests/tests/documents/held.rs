@@ -55,13 +55,20 @@ async fn an_erasure_names_the_file_and_a_strict_import_fails_while_its_page_wait
         let (code, report, _) = attempt(office.waggle(&office.cara, &format!("{IMPORT} {options}"))?).await?;
         assert_eq!((code, &report["held_pages"][0]["path"]), (expected, &json!("a.md")));
     }
-    assert_eq!(office.texts().await?, ["Ask the desk.", "Cats are welcome."]);
+    assert_eq!(
+        office.texts().await?,
+        ["a.md › Day\nAsk the desk.", "b.md › Pets\nCats are welcome."]
+    );
     office
         .import_as(&office.ben, "--release a.md --yes --strict wiki")
         .await?;
     assert_eq!(
         office.texts().await?,
-        ["Ask the porter.", "Call Lund.", "Cats are welcome."]
+        [
+            "a.md › Day\nAsk the porter.",
+            "a.md › Night\nCall Lund.",
+            "b.md › Pets\nCats are welcome."
+        ]
     );
     Ok(())
 }
@@ -125,7 +132,8 @@ async fn the_first_import_after_an_export_holds_a_renamed_page_in_any_request() 
     office.write("wiki/new.md", "Dogs are welcome.")?;
     office.import_as(&office.ben, "wiki").await?;
     let all = office.everything().await?;
-    assert!(all.contains("Dogs") && !all.contains("Quist"));
+    // The first import has not ended while a page waits.
+    assert!(!all.contains("Dogs") && !all.contains("Quist"));
 
     let (code, _, shown) = attempt(office.waggle(&office.ben, &format!("{IMPORT} --release-all --yes wiki"))?).await?;
     assert!(

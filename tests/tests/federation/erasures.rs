@@ -235,6 +235,6 @@ async fn a_peer_spares_an_imported_source_and_holds_what_an_owed_erasure_took() 
     let duty = format!("# Duty\nThe rota is weekly. {SENTENCE}\n");
     import(&two, &own, "p", &[("duty.md", &duty)])?;
     let left = b.export().await?;
-    assert!(left.contains("rota is weekly") && !left.contains("zqvolkov"), "{left}");
+    assert!(!left.contains("rota is weekly") && !left.contains("zqvolkov"), "{left}");
     one.stop().and(two.stop())
 }

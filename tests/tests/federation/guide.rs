@@ -1,45 +1,27 @@
-//! Runs the `sh` blocks of the federation guide as they are written.
+//! Three single servers join as offices, on their default ports in two network namespaces. `tests/manual` runs the guide's own blocks.
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use waggle_tests::workspace;
 
-use crate::deploying_page::{pasted, run};
+use crate::deploying_page::run;
 
-/// The part on a second office, and the rest.
-fn parts() -> Result<(String, String)> {
-    let page = std::fs::read_to_string(workspace::root().join("docs/operate/federation.md"))?;
-    let (office, rest) = page.split_once("## Join two sites").context("no such heading")?;
-    Ok((office.to_owned(), rest.to_owned()))
-}
-
-#[test]
-fn the_guide_works_as_it_is_written() -> Result<()> {
-    let (_, page) = parts()?;
-    let output = run(&pasted(&page))?;
-    assert!(
-        output
-            .lines()
-            .any(|line| line.contains("deploys on Fridays") && line.ends_with("paris")),
-        "{output}"
-    );
-    for wanted in [
-        "Joined paris",
-        "Dry run",
-        "REPAIRED",
-        "The quarantine is empty",
-        "Removed tokyo",
-    ] {
-        assert!(output.contains(wanted), "{wanted}: {output}");
-    }
-    Ok(())
-}
+/// What the operators type, in the order of `second_office.sh`.
+const BLOCKS: [&str; 8] = [
+    "waggle site invite tokyo --as paris --team > invitation",
+    "waggle site accept - < invitation",
+    "waggle site show paris",
+    "waggle site invite lima --team --transit > invitation\nwaggle site transit tokyo on",
+    "waggle site transit paris on",
+    "waggle site accept - < invitation",
+    "waggle project add legal --tenant-id team\nwaggle site share tokyo legal --transit\nwaggle site share lima legal --transit",
+    "waggle project add legal --tenant-id team\nwaggle site share paris legal --transit",
+];
 
 #[test]
-fn two_single_servers_join_by_the_guide() -> Result<()> {
-    let (page, _) = parts()?;
+fn single_servers_join_as_offices() -> Result<()> {
     let mut steps = String::new();
-    for (number, block) in pasted(&page).split("# In ").enumerate().skip(1) {
-        steps += &format!("cat > {number}.sh <<'END'\n# {block}END\n");
+    for (number, block) in (1..).zip(BLOCKS) {
+        steps += &format!("cat > {number}.sh <<'END'\n{block}\nEND\n");
     }
     steps += &format!(
         "script='{}'\n",

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # usage: second_office.sh namespaces|loopback
-# Starts three single servers, and runs the guide's blocks, which are the files 1.sh to 8.sh.
+# Starts three single servers, and runs the operators' commands, which are the files 1.sh to 8.sh.
 set -euo pipefail
 
 declare -A enter=([paris]=env [tokyo]=env) port=([paris]=$PARIS_PORT [tokyo]=$TOKYO_PORT)

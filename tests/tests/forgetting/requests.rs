@@ -146,13 +146,17 @@ async fn without_a_quote_what_says_the_same_is_still_hidden() -> Result<()> {
 async fn a_private_edit_hides_its_request_and_no_finding() -> Result<()> {
     let Office { cara, ben, .. } = &Office::start().await?;
     let own = note(cara, ".personal", "Prefers sourdough starters.").await?;
-    chat(
-        cara,
-        "p",
-        "Why do loaves collapse?",
-        "The sourdough starters were fed too late.",
-    )
-    .await?;
+    // Nothing has quoted the request for that note, so the next similar chat is kept only when it is repeated.
+    for is_kept in [false, true] {
+        let reply = chat(
+            cara,
+            "p",
+            "Why do loaves collapse?",
+            "The sourdough starters were fed too late.",
+        )
+        .await?;
+        assert_eq!(reply.contains("not_kept"), !is_kept, "{reply}");
+    }
 
     let request = "Just for me: my doctor found an allergy, so no more wheat.";
     let edit = json!({"node_id": own, "content": "Has a wheat allergy.", "request": request});
@@ -390,7 +394,7 @@ async fn the_reply_shows_what_is_left_of_a_memorys_message() -> Result<()> {
     )
     .await?;
     let reply = forget_as_asked(cara, &memory_with(cara, "p", "Sundays").await?, "Scratch that.").await?;
-    let (_, rest) = reply.split_once("same words or message").unwrap_or_default();
+    let (_, rest) = reply.split_once("same words or exchange").unwrap_or_default();
     assert_has(rest, &["gambling"], &[]);
     Ok(())
 }

@@ -147,7 +147,12 @@ async fn write(
         }
     };
     (body["project"], body["session_id"]) = (json!(project), json!(secret));
-    writer.at(world, operation, route, &body).await
+    // A chat that resembles a private note of a moment ago is kept only when it is repeated.
+    let (is_accepted, response) = writer.at(world, operation, route, &body).await?;
+    if response.contains("not_kept") {
+        return writer.at(world, operation, route, &body).await;
+    }
+    Ok((is_accepted, response))
 }
 
 /// Every operation of the public listener, with its method and path.

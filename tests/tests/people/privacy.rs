@@ -23,7 +23,7 @@ const SHOW_DATA: &str = "download_export export_context_bundle get_edge get_node
     get_topics graph_diff list_conflicts list_context_scopes list_edges list_graph list_nodes filter_nodes list_transcripts list_turns \
     list_uncurated memory_replay prime_context query_graph recall_for_prompt search get_context show_recalled timeline";
 /// Reads that return counts, links to a download, settings, or what the sample lacks. They are searched all the same.
-const SHOW_NO_DATA: &str = "dedup_candidates download_link export_graph_backup export_graph_html export_markdown_vault \
+const SHOW_NO_DATA: &str = "list_context_turns dedup_candidates download_link export_graph_backup export_graph_html export_markdown_vault \
     get_approval get_me get_transcript_stats get_usage list_approvals list_names list_people list_users memory_capabilities \
     end_grant list_grants list_projects list_restore_erasures list_trash list_sources list_pages list_sections list_own_projects \
     name_authors read_uncurated stream_approvals admin_list_people compare_replicas get_audit_retention get_cluster get_erasure \

@@ -60,6 +60,41 @@ async fn under_a_provider_no_sign_in_by_invitation_or_key_is_renewed() -> Result
     Ok(())
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn only_studio_opens_without_consent_and_not_for_an_administrator() -> Result<()> {
+    let site = Site::start(&Arc::default(), &[]).await?;
+    let mut browser = Browser::new();
+    let unknown = site.open_studio(&browser, "none").await?;
+    assert!(unknown.is_some_and(|to| to.contains("error=login_required")));
+
+    site.sign_in(&mut browser, &site.invite("Hana").await?).await?;
+    let known = site.open_studio(&browser, "none").await?;
+    assert!(known.is_some_and(|to| to.contains("/studio/?") && to.contains("code=")));
+    assert_eq!(site.open_studio(&browser, "consent").await?, None);
+
+    let invitation =
+        json!({"tenant_id": "dev", "name": "Ola", "scopes": ["graph:read", "admin:read"], "expires_in_days": 0});
+    let invited = site.admin("POST", "/api/admin/invitations", &invitation).await?;
+    let mut administrators = Browser::new();
+    site.sign_in(
+        &mut administrators,
+        invited["invitation"].as_str().context("an invitation")?,
+    )
+    .await?;
+    assert_eq!(site.open_studio(&administrators, "none").await?, None);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn studio_goes_straight_to_the_provider_and_asks_for_no_offline_access() -> Result<()> {
+    let (clock, mut tasks) = (Arc::default(), JoinSet::new());
+    let (site, provider) = with_provider(&clock, &mut tasks).await?;
+    let to = site.open_studio(&Browser::new(), "none").await?.context("a redirect")?;
+    assert!(to.starts_with(&provider.issuer), "{to}");
+    assert!(!to.contains("offline") && !to.contains("prompt=consent"), "{to}");
+    Ok(())
+}
+
 async fn me(site: &Site, tokens: &Value) -> Result<(u16, Value)> {
     site.get("/api/me", tokens["access_token"].as_str().context("an access token")?)
         .await

@@ -241,6 +241,21 @@ impl Site {
         }
     }
 
+    /// Where a request of this server's Studio leads, or `None` if it shows a page.
+    pub(super) async fn open_studio(&self, browser: &Browser, prompt: &str) -> Result<Option<String>> {
+        let found = self.get("/.well-known/oauth-authorization-server", "").await?.1;
+        let studio = format!("{}/studio/", found["issuer"].as_str().context("an issuer")?);
+        let query = format!(
+            "response_type=code&client_id=waggle&code_challenge={CHALLENGE}&code_challenge_method=S256&prompt={prompt}\
+             &redirect_uri={studio}&scope=graph:read+graph:write+admin:read+admin:write"
+        );
+        let request = self.http.get(format!("{}/oauth/authorize?{query}", self.url));
+        let cookies = Vec::from_iter(browser.values().cloned()).join("; ");
+        let response = request.header("cookie", cookies).send().await?;
+        let location = response.headers().get("location");
+        Ok(location.map(|to| to.to_str()).transpose()?.map(str::to_owned))
+    }
+
     pub(super) async fn redeem(&self, code: &str) -> Result<Value> {
         self.post(
             "/oauth/token",
