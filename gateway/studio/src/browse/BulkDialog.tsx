@@ -27,6 +27,12 @@ interface Props {
     onClose: () => void;
 }
 
+/** Deleting its successor has raised a note's version. If its words have changed too, the listed version makes the deletion fail. */
+async function reopened(listed: FullMemory): Promise<FullMemory> {
+    const present = await patiently(() => request<FullMemory>("GET", memoryPath(listed.id))).catch(() => listed);
+    return present.content === listed.content ? present : listed;
+}
+
 /** Stops at the first failure. A memory that has changed since it was listed is a failure. */
 export function BulkDialog({ action, memories, onClose }: Props) {
     const { changed } = useWorkspace();
@@ -50,7 +56,7 @@ export function BulkDialog({ action, memories, onClose }: Props) {
             for (const memory of eligible) {
                 try {
                     setProgress(applied.length + held);
-                    await apply(memory);
+                    await apply(applied.includes(memory.superseded_by ?? "") ? await reopened(memory) : memory);
                     applied.push(memory.id);
                 } catch (error) {
                     if (!(error instanceof ApiError && error.code === "pending_approval")) throw error;

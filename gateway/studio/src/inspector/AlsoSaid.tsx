@@ -21,7 +21,13 @@ function wordsOf(text: string): Set<string> {
 /** A hit names its writer unless that is the reader. The words that the note was extracted from are hidden with it. */
 async function search(id: string, text: string): Promise<TurnHit[]> {
     const query = shorten(text, QUERY_CHARS_MAX);
-    const found = await tool("query_graph", { query, max_nodes: HITS_MAX, token_budget: PAGE_BUDGET });
+    // A mixed search leaves out a message that a note among its hits already says.
+    const found = await tool("query_graph", {
+        query,
+        retrieval_mode: "replay",
+        max_nodes: HITS_MAX,
+        token_budget: PAGE_BUDGET,
+    });
     const words = [...wordsOf(query)];
     const saysIt = (turn: TurnHit) => {
         const own = wordsOf(turn.text ?? "");

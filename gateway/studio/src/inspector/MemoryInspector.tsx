@@ -125,8 +125,10 @@ function Heading({ memory }: { memory: FullMemory }) {
         <>
             <span class="badges">
                 <StateBadges memory={memory} />
-                <span class="project">{labelOf(memory.project)}</span>
-                <Writer memory={memory} />
+                <span>{labelOf(memory.project)}</span>
+                <span class="project">
+                    <Writer memory={memory} />
+                </span>
                 <span class="project">{formatDate(memory.updated_at)}</span>
             </span>
             {hasOwnLabel(memory) && <h2 class="text">{memory.label}</h2>}

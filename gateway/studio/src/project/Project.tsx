@@ -1,10 +1,9 @@
 // One project, or all of them: who reads it, and a tab for each way to look at it.
 import { useCallback, useState } from "preact/hooks";
-import { request } from "../api/client.ts";
-import type { GraphPage, ManagedProject } from "../api/types.ts";
+import type { ManagedProject } from "../api/types.ts";
 import { Contents } from "../browse/Contents.tsx";
 import { Selection } from "../browse/Selection.tsx";
-import { EVERYWHERE } from "../context/load.ts";
+import { EVERYWHERE, loadPage } from "../context/load.ts";
 import { SearchBox } from "../explore/SearchBox.tsx";
 import { ProjectSettings } from "../team/ProjectSettings.tsx";
 import { useLoad } from "../ui/async.ts";
@@ -28,9 +27,10 @@ const startsWithRules = (project: string) => isRepository(project) || isEndUser(
 /** Rules are for coding agents, so another project has that tab only once it has one. */
 async function loadHasRules(project: string): Promise<boolean> {
     if (!project || startsWithRules(project)) return !!project;
-    const query = { project, node_type: "rule,trap", limit: 1 };
-    const page = await request<GraphPage>("GET", "api/graph/nodes", { query });
-    return page.nodes.length > 0;
+    // A list of notes is filtered by kind after it is cut, so its first page may have none of the rules.
+    const { lines, others = [] } = await loadPage(project);
+    const own = [...lines, ...others].filter(({ everywhere }) => !everywhere);
+    return own.some(({ section, suggested }) => suggested === true || section === "Rules" || section === "Traps");
 }
 
 /** The first is the default. */

@@ -69,7 +69,7 @@ export function Result({ group, ...props }: Props & { group: Group }) {
                         Open document
                     </a>
                 )}
-                {!turn && !section && <a href={href({ ...toMemory(best.id), q: "" })}>Evidence and history</a>}
+                {!turn && !section && <a href={href({ ...toMemory(best.id), q: "" })}>Open note</a>}
             </div>
             {shown.flatMap(withPrompt).map((match) => (
                 <Passage key={match.id} match={match} {...props} />
