@@ -27,6 +27,7 @@ pub(crate) fn markdown(
         waiting: Vec::new(),
         marks_bold,
         pictures: 0,
+        has_tables_side_by_side: false,
         room: TEXT_BYTES_MAX,
     };
     let mut paragraphs = Vec::new();
@@ -40,6 +41,9 @@ pub(crate) fn markdown(
         }
     }
     report.leave_out("picture", writer.pictures);
+    if writer.has_tables_side_by_side {
+        report.warn("has tables side by side, which are stored as one, so a row may be under the wrong header; put them below each other");
+    }
     let text = paragraphs.join("\n\n") + "\n";
     if text.contains(|c| c == char::REPLACEMENT_CHARACTER || ('\u{e000}'..='\u{f8ff}').contains(&c)) {
         report.warn("has signs that only a special font can show, so their meaning is lost");
@@ -58,6 +62,7 @@ struct Writer<'a> {
     waiting: Vec<(usize, &'a [Block])>,
     marks_bold: bool,
     pictures: usize,
+    has_tables_side_by_side: bool,
     /// The bytes that may still be written.
     room: usize,
 }

@@ -178,3 +178,24 @@ fn a_charts_value_keeps_its_category_or_is_left_out() {
     let warned = |file: &waggle_convert::Converted| format!("{:?}", file.report);
     assert_ne!(warned(&converted), warned(&read("pptx", deck_with_chart(&plain))));
 }
+
+#[test]
+fn tables_side_by_side_are_warned_of_and_a_spacing_column_is_not() {
+    for (row, is_warned) in [("Oslo,Ida,,Payroll,Jon\n", true), ("Oslo,170,,180,190\n", false)] {
+        let converted = read("csv", format!("City,Lead,,System,Owner\n{}", row.repeat(6)));
+        assert_eq!(!converted.report.warnings.is_empty(), is_warned, "{row}");
+    }
+}
+
+#[test]
+fn a_bold_header_below_a_remark_starts_its_table() {
+    let rows = "<tr><td>Author:<td>Ida<tr><td><td><tr><td><b>Prefixes</b><td>Used in names\
+        <tr><td><b>Resource</b><td><b>Prefix</b><tr><td>Subnet<td>snet<tr><td>Disk<td>osd";
+    let text = read("html", format!("<table>{rows}</table>")).text;
+    let lines = Vec::from_iter(text.lines());
+    let rule = lines.iter().rposition(|line| line.starts_with("|---")).unwrap_or(1);
+    assert!(
+        lines[rule - 1].contains("Resource") && lines[rule + 1].contains("Subnet"),
+        "{text}"
+    );
+}

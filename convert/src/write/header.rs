@@ -47,6 +47,11 @@ fn repeats_cell(header: &Row, row: &Row) -> bool {
 
 /// Whether the rows after an empty one start with a header like the table's own, or with the first real one after a preamble.
 fn has_own_header(header: &Row, widest: usize, group: &[Row]) -> bool {
+    // A remark may stand above a bold header.
+    let mut leading = group.windows(2).take(HEADER_ROWS_MAX);
+    if leading.any(|pair| is_bold(&pair[0]) && !has_amount(&pair[0]) && !is_bold(&pair[1]) && is_wide(&pair[1])) {
+        return true;
+    }
     let mut wide = group.iter().filter(|row| is_wide(row));
     // A row of totals has nothing below it.
     let (Some(first), Some(second)) = (wide.next(), wide.next()) else {
@@ -88,6 +93,31 @@ pub(super) fn separate(rows: &[Row]) -> Vec<Vec<Row>> {
     tables
 }
 
+/// Whether an empty column has a table on each side. One that only spaces out numbers has no rows' names to its right.
+pub(super) fn has_tables_side_by_side(rows: &[Row]) -> bool {
+    let mut blocks: Vec<Vec<usize>> = vec![Vec::new()];
+    for column in 0..rows.first().map_or(0, Vec::len) {
+        let is_own = |row: &Row| !row[column].text.is_empty() && row[column].origin.1 == column;
+        match blocks.last_mut() {
+            Some(block) if rows.iter().any(is_own) => block.push(column),
+            _ => blocks.push(Vec::new()),
+        }
+    }
+    let is_table = |columns: &&Vec<usize>| {
+        let has_name = |row: &&Row| {
+            let cells = Vec::from_iter(
+                columns
+                    .iter()
+                    .map(|column| &row[*column].text)
+                    .filter(|text| !text.is_empty()),
+            );
+            cells.len() > 1 && !is_amount(cells[0])
+        };
+        rows.iter().filter(has_name).count() > HEADER_ROWS_MAX
+    };
+    blocks.iter().filter(is_table).count() > 1
+}
+
 /// The rows above the header, each of which has one text.
 pub(super) fn count_titles(rows: &[Row]) -> usize {
     let count = rows.iter().take_while(|row| filled(row).len() == 1).count();
@@ -110,7 +140,8 @@ pub(super) fn join_header(rows: &mut Vec<Row>) {
         if is_data {
             break;
         }
-        if fullness(row) > fullness(&rows[fullest]) {
+        let weight = |row: &Row| (fullness(row), is_bold(row) && !has_amount(row));
+        if weight(row) > weight(&rows[fullest]) {
             fullest = position;
         }
     }

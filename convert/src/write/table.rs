@@ -3,7 +3,7 @@
 use anydoc::model::{Block, Cell, CellSlot, Inline, Table, TableKind};
 
 use super::Writer;
-use super::header::{count_titles, join_header, separate};
+use super::header::{count_titles, has_tables_side_by_side, join_header, separate};
 use crate::report::Error;
 
 /// A longer cell is a remark across its row, and is written only in its first column.
@@ -76,6 +76,7 @@ impl Writer<'_> {
                     .zip(above)
                     .all(|(own, upper)| own.text.is_empty() || own.origin == upper.origin)
         });
+        self.has_tables_side_by_side |= has_tables_side_by_side(&all);
         for rows in separate(&all) {
             let mut rows = without_idle_columns(&rows);
             let titles = count_titles(&rows);
