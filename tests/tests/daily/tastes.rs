@@ -1,4 +1,4 @@
-//! A curator's rule about the code reaches the team, and a person's taste reaches only that person.
+//! A correction or a diagnosis reaches the team, and a person's taste reaches only that person.
 
 use anyhow::Result;
 use serde_json::json;
@@ -35,7 +35,7 @@ async fn a_taste_follows_its_owner_whoever_runs_the_curator() -> Result<()> {
                 "project": "acme/api", "session_id": session, "from": 0, "to": 2, "add": [note],
             });
             let done = curator.call("POST /api/curation", body).await?;
-            assert!(done["skipped"].is_null(), "{done}");
+            assert_eq!(done["skipped"], json!([]));
         }
         let colleagues = briefing(&office.ben, "acme/api").await?;
         assert!(colleagues.contains(RULE) && !colleagues.contains(TASTE), "{colleagues}");
@@ -52,4 +52,40 @@ async fn a_taste_follows_its_owner_whoever_runs_the_curator() -> Result<()> {
         office.dev.stop()?;
     }
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_first_diagnosis_of_an_error_outlasts_those_who_asked_later() -> Result<()> {
+    const ERROR: &str = "LinkError: cannot load libquarz.so, the 'quarzlib' package is not installed.";
+    let office = Office::start().await?;
+    let converse = async |caller: &Caller, session: &str, prompt: &str, answer: &str| {
+        let message =
+            |role, content| json!({"role": role, "content": content, "message_id": format!("{session} {role}")});
+        let messages = [message("user", prompt), message("assistant", answer)];
+        let body = json!({"project": "acme/api", "agent_id": "codex", "session_id": session, "messages": messages});
+        caller.call("POST /api/transcripts/handoff?episodes=true", body).await
+    };
+    let cause = "The build cannot load libquarz because `quarzlib` is missing from your image. Run `make base-image` and it links.";
+    converse(&office.ana, "first", "why does the build fail on my laptop?", cause).await?;
+    for (number, start) in ["why do I get", "what does this mean?", "how do I fix", "why is there"]
+        .into_iter()
+        .enumerate()
+    {
+        let answer = "Your image was incomplete. I rebuilt it, because a package was missing.";
+        converse(
+            &office.ben,
+            &format!("later-{number}"),
+            &format!("{start} {ERROR}"),
+            answer,
+        )
+        .await?;
+    }
+    let prompt = json!({"project": "acme/api", "first": true, "prompt": format!("what is this? {ERROR}")});
+    waggle_tests::site::eventually(async || {
+        let told = office.ben.call("POST /api/prompt-context", prompt.clone()).await?;
+        anyhow::ensure!(told.to_string().contains("make base-image"), "{told}");
+        Ok(())
+    })
+    .await?;
+    office.dev.stop()
 }

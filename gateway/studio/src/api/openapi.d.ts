@@ -9,7 +9,7 @@
 // 66f1414e68b4341f edit_projects
 // 112671c33b1ead4b empty_trash
 // e331d4380cbd7ed8 end_grant
-// 302958dda7b9883a erase
+// d6c484908ef92658 erase
 // 62426016739897cc get_approval
 // 1f4de411b32d173c get_cluster
 // 3d15bc6345251e67 get_edge
@@ -32,7 +32,7 @@
 // 5bd5449037b6f594 list_context_scopes
 // bd5eae6b1dac304c list_end_user_notes
 // 3a5034e6905748e2 list_grants
-// eda4c48239dd831e list_graph
+// 93085e8a656a0baa list_graph
 // fd874897548aa35e list_keys
 // 02dd7aa1396b5752 list_names
 // 12bde311c6283b01 list_own_projects
@@ -1389,6 +1389,7 @@ export interface components {
         ErasedPage: {
             dry_run: boolean;
             evidence: number;
+            files?: components["schemas"]["FileToClean"][];
             links: number;
             memories: number;
             next: string | null;
@@ -1402,6 +1403,7 @@ export interface components {
             sources?: components["schemas"]["KeptSource"][];
             tenant_id: string;
             turns: number;
+            unreadable_files?: number;
         };
         Error: {
             current_version?: number;
@@ -1502,6 +1504,11 @@ export interface components {
             stub_nodes_created: number;
             unstored_count?: number;
             warnings?: string[];
+        };
+        FileToClean: {
+            path: string;
+            project: string;
+            source?: string;
         };
         FoundNode: {
             access_count?: number | null;
@@ -3233,7 +3240,10 @@ export interface operations {
                 project?: string;
                 relationship?: ("relates_to" | "contradicts" | "depends_on" | "part_of" | "updates" | "derived_from" | "similar_to" | "reflects_on")[] | null;
                 session_id?: string;
+                updated_before?: string | null;
+                updated_since?: string | null;
                 without_documents?: boolean;
+                worded_by?: string | null;
             };
             header?: never;
             path?: never;

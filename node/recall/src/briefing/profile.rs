@@ -114,9 +114,7 @@ pub fn profile_within(source: Source<'_>, request: &Request, budget_bytes: usize
     while others.len() < lines_max
         && let Some(candidate) = stored.next()
     {
-        if let Some(memory) = read_line(source, &listing, candidate)
-            && !is_others_taste(source.rows, request, &memory)
-        {
+        if let Some(memory) = read_line(source, &listing, candidate) {
             others.extend(reader.admit(ProfileLine::Memory(Box::new(memory))));
         }
     }
@@ -240,6 +238,9 @@ impl Reader<'_> {
                 let is_reworded = copy.is_some_and(|copy| copy.text_version > 1);
                 if memory.scope.project_key() != self.project || is_reworded || is_assistants || self.is_quoted(memory)
                 {
+                    return None;
+                }
+                if is_others_taste(self.source.rows, self.request, memory) {
                     return None;
                 }
                 self.memories.insert(memory.id);

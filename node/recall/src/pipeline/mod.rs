@@ -159,9 +159,7 @@ pub fn search(source: Source<'_>, request: &Request) -> Searched {
     if !found.query.is_empty() {
         sharing::apply(&cx, &mut hits, &outdated);
     }
-    if let Some(floor) = floor {
-        prompt::keep_close(&cx, floor, &mut hits, &outdated);
-    }
+    let has_diagnosis = floor.is_some_and(|floor| prompt::keep_close(&cx, floor, &mut hits, &outdated));
     let items = Vec::from_iter(hits.iter().map(|hit| hit.item));
     let (mut entries, more) = select::page(&cx, hits, &outdated);
     // Links and later statements lead elsewhere. A hit keeps its mark if one of those has outdated it.
@@ -187,7 +185,7 @@ pub fn search(source: Source<'_>, request: &Request) -> Searched {
     // Show what came of it. Threads know only the present.
     let mut threads = match request.first_prompt {
         _ if request.thread_bytes == 0 || request.recorded_by().is_some() => Vec::new(),
-        Some(is_first) => prompt::threads(&cx, is_first, &mut entries, &memories),
+        Some(is_first) => prompt::threads(&cx, is_first, has_diagnosis, &mut entries, &memories),
         None if weak && request.thread_of.is_none() => Vec::new(),
         None => thread::for_search(&cx, &entries, &memories),
     };

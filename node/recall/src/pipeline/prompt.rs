@@ -1,6 +1,6 @@
 //! What may be added to a coding agent's prompt. Nobody asked for it, so the default is nothing.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use waggle_domain::base::id::{Item, MemoryId, TurnId};
 use waggle_domain::base::kind::{Kind, Role};
@@ -26,8 +26,8 @@ use crate::index::{Filter, Hit, Items};
 use crate::rank::durability::MODEL;
 
 const LINES_MAX: usize = 3;
-/// The useful lines among which the earliest is sought.
-const COMPARED_LINES_MAX: usize = 12;
+/// A conversation that is this close has the prompt almost word for word.
+const REPETITION: f32 = 0.65;
 /// The mean of cosine and keyword match that a hit needs. The first prompt states the task; a later one mostly refers to
 /// the conversation, so it needs a closer match.
 const FIRST_QUESTION: f32 = 0.3;
@@ -110,7 +110,9 @@ pub(super) fn floor(cx: &Context<'_>, is_first: bool, hits: &[Hit]) -> Option<f3
 }
 
 /// Keeps the close hits, and those that were put before an outdated one because they replace it.
-pub(super) fn keep_close(cx: &Context<'_>, floor: f32, hits: &mut Vec<Hit>, outdated: &[Item]) {
+///
+/// Returns whether the first hit is the earliest diagnosis of a problem that keeps returning.
+pub(super) fn keep_close(cx: &Context<'_>, floor: f32, hits: &mut Vec<Hit>, outdated: &[Item]) -> bool {
     let prompt = &cx.request.query;
     let session = &cx.request.scope.session_id;
     let is_own = |hit: &Hit| match hit.item {
@@ -126,7 +128,7 @@ pub(super) fn keep_close(cx: &Context<'_>, floor: f32, hits: &mut Vec<Hit>, outd
     } else {
         Vec::new()
     };
-    let diagnosis = earliest_of_many(cx, hits, floor);
+    let diagnosis = first_diagnosis(cx, hits, floor);
     let floor = floor.max(BEST_SHARE * hits.iter().map(|hit| closeness(cx, hit)).fold(0.0, f32::max));
     let replaced = hits
         .iter()
@@ -136,30 +138,45 @@ pub(super) fn keep_close(cx: &Context<'_>, floor: f32, hits: &mut Vec<Hit>, outd
         position += 1;
         closeness(cx, hit) >= floor
             || revisions.contains(&hit.item)
-            || diagnosis.contains(&hit.item)
+            || diagnosis == Some(hit.item)
             || (position == 1 && replaced.is_some())
     });
+    hits.sort_by_key(|hit| Some(hit.item) != diagnosis);
+    diagnosis.is_some()
 }
 
-/// The hits of the earliest close conversation, if more are close than can be shown. See [`keep_earliest`].
-fn earliest_of_many(cx: &Context<'_>, hits: &[Hit], floor: f32) -> Vec<Item> {
-    let mut conversations: BTreeMap<String, Vec<(Millis, Item)>> = BTreeMap::new();
-    for hit in hits.iter().filter(|hit| closeness(cx, hit) >= BEST_SHARE * floor) {
+/// An error is diagnosed once. Those who meet it later quote it word for word, but their conversations only say that it was mended. If
+/// such repetitions would fill all lines, this finds the close turn that precedes them.
+fn first_diagnosis(cx: &Context<'_>, hits: &[Hit], floor: f32) -> Option<Item> {
+    let mut repeating = BTreeSet::new();
+    let mut earliest: Option<(Millis, String, Item)> = None;
+    for hit in hits
+        .iter()
+        .filter(|hit| closeness(cx, hit) >= BEST_SHARE * floor && !hit.superseded)
+    {
         // The index folds a turn into the memories that were extracted from it.
         let said_in = match hit.item {
             Item::Turn(id) => Some(id),
             Item::Memory(_) => hit.turns.first().copied(),
         };
-        if let Some(turn) = said_in.and_then(|id| cx.rows.turn_row(id)) {
-            let of_conversation = conversations.entry(turn.scope.session_id).or_default();
-            of_conversation.push((turn.observed_at, hit.item));
+        let Some(turn) = said_in.and_then(|id| cx.rows.turn_row(id)) else {
+            continue;
+        };
+        let session = turn.scope.session_id;
+        if turn.role == Role::User && closeness(cx, hit) >= REPETITION {
+            repeating.insert(session.clone());
+        }
+        // Hits come best first, so a conversation is known by its best.
+        if earliest
+            .as_ref()
+            .is_none_or(|(at, known, _)| turn.observed_at < *at && *known != session)
+        {
+            earliest = Some((turn.observed_at, session, hit.item));
         }
     }
-    if conversations.len() <= LINES_MAX {
-        return Vec::new();
-    }
-    let earliest = conversations.into_values().min_by_key(|turns| turns[0].0);
-    earliest.into_iter().flatten().map(|(_, item)| item).collect()
+    let (_, session, item) = earliest?;
+    repeating.remove(&session);
+    (repeating.len() >= LINES_MAX).then_some(item)
 }
 
 /// The leading hits that are newer than the first close one. They may revise it in other words, so they can be less close.
@@ -181,7 +198,7 @@ pub(super) fn keep_useful(cx: &Context<'_>, entries: &mut Vec<Entry>) {
     let is_asked = is_question(&cx.request.query);
     let (mut shown, mut count) = (BTreeSet::new(), 0);
     entries.retain_mut(|entry| {
-        let is_kept = count < COMPARED_LINES_MAX
+        let is_kept = count < LINES_MAX
             && match &mut entry.body {
                 Body::Memory(hit) => {
                     let is_bare = is_extracted(&hit.memory) && matches!(hit.memory.kind, Kind::Entity | Kind::Question);
@@ -215,30 +232,6 @@ pub(super) fn keep_useful(cx: &Context<'_>, entries: &mut Vec<Entry>) {
         count += usize::from(is_kept);
         is_kept
     });
-    keep_earliest(entries);
-    entries.truncate(LINES_MAX);
-}
-
-/// An error is diagnosed once. Those who meet it later quote it more closely, but their conversations only say that it was mended. So the
-/// earliest close conversation takes the place of the last one that is shown.
-fn keep_earliest(entries: &mut [Entry]) {
-    let time_of = |entry: &Entry| match &entry.body {
-        Body::Turn(hit, _) => Some(hit.turn.observed_at),
-        Body::Memory(_) => None,
-    };
-    let times = entries
-        .iter()
-        .enumerate()
-        .filter_map(|(position, entry)| Some((time_of(entry)?, position)));
-    let last_shown = entries
-        .iter()
-        .take(LINES_MAX)
-        .rposition(|entry| time_of(entry).is_some());
-    if let Some((_, earliest)) = times.min().filter(|(_, position)| *position >= LINES_MAX)
-        && let Some(last) = last_shown.filter(|last| *last > 0)
-    {
-        entries.swap(last, earliest);
-    }
 }
 
 /// Whether the person had more to say on the subject of a turn after its answer.
@@ -297,8 +290,16 @@ fn clear_match(cx: &Context<'_>, is_first: bool) -> Option<Stretch> {
 }
 
 /// The threads that are shown in place of the entries from episodes. An entry that another's thread covers is dropped.
-pub(super) fn threads(cx: &Context<'_>, is_first: bool, entries: &mut Vec<Entry>, hits: &[MemoryId]) -> Vec<Thread> {
-    let mut outcomes = Vec::from_iter(clear_match(cx, is_first).map(|stretch| Outcome::of(cx, None, stretch, hits)));
+pub(super) fn threads(
+    cx: &Context<'_>,
+    is_first: bool,
+    has_diagnosis: bool,
+    entries: &mut Vec<Entry>,
+    hits: &[MemoryId],
+) -> Vec<Thread> {
+    // The clearest match of a returning problem is one of its repetitions.
+    let clearest = clear_match(cx, is_first).filter(|_| !has_diagnosis);
+    let mut outcomes = Vec::from_iter(clearest.map(|stretch| Outcome::of(cx, None, stretch, hits)));
     let is_clear = !outcomes.is_empty();
     let mut bytes = cx.request.thread_bytes;
     entries.retain(|entry| {

@@ -62,7 +62,7 @@ impl Site {
         };
         if let Some(tenant) = tenant.as_ref().filter(|_| !request.quotas.is_empty()) {
             let changes = crate::guards::quotas::Changes::parse(&self.under_all_names(tenant, &request.quotas).await?)?;
-            let warnings = self.new_strays(tenant, |policy| _ = changes.apply_to(policy)).await?;
+            let warnings = self.new_strays(tenant, |policy| changes.apply_to(policy)).await?;
             self.change_policy(by, tenant, |policy| changes.apply_to(policy))
                 .await?;
             tracing::info!(by, %tenant, "changed a quota");
