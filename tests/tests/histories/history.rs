@@ -24,6 +24,24 @@ impl std::fmt::Display for DoesNotApply {
     }
 }
 
+/// The model does not permit the step. Any other refusal fails the run.
+#[derive(Debug)]
+pub(crate) struct Forbidden(pub &'static str);
+
+impl std::fmt::Display for Forbidden {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.write_str(self.0)
+    }
+}
+
+/// Ends a step that the manual lets the product refuse, if the product did so.
+pub(crate) fn may_be_refused<T>(result: Result<T>, is_allowed: bool, why: &'static str) -> Result<T> {
+    match result {
+        Err(error) if is_allowed && error.is::<Refused>() => Err(error.context(Forbidden(why))),
+        other => other,
+    }
+}
+
 pub(crate) fn applies_if(condition: bool) -> Result<()> {
     ensure!(condition, DoesNotApply);
     Ok(())
@@ -42,7 +60,8 @@ pub(crate) struct History {
     pub callers: BTreeMap<Who, Caller>,
     /// The arguments `reason` and `request` are left out for a release that lacks them.
     pub takes_quotes: bool,
-    pub has_restarted: bool,
+    /// The project that has a redaction rule.
+    pub masked: Option<Home>,
     /// The present names of the projects that were ever renamed.
     pub renamed: BTreeMap<Home, String>,
     /// The two projects of `CROSSING` have become the first.
@@ -74,7 +93,7 @@ impl History {
             tenant: "dev".to_owned(),
             callers: BTreeMap::new(),
             takes_quotes: false,
-            has_restarted: false,
+            masked: None,
             renamed: BTreeMap::new(),
             is_joined: false,
             conversations: BTreeMap::new(),
@@ -214,10 +233,7 @@ impl History {
 
     /// Ends a step that its caller had no right to. The model stays as it is, so reading shows it if the product obeyed.
     pub(crate) fn permitted<T>(&self, who: Who, home: Home, result: Result<T>) -> Result<T> {
-        ensure!(
-            self.model.writes(who, home),
-            Refused("the caller has no right to it".to_owned())
-        );
+        ensure!(self.model.writes(who, home), Forbidden("the caller has no right to it"));
         result
     }
 
@@ -264,7 +280,7 @@ impl History {
         let outcome = match (step.operation.run)(self, step) {
             Ok(()) => Outcome::Done,
             Err(error) if error.is::<DoesNotApply>() => return Ok(Outcome::DoesNotApply),
-            Err(error) if error.is::<Refused>() => Outcome::Refused(error.to_string()),
+            Err(error) if error.is::<Forbidden>() => Outcome::Refused(format!("{error:#}")),
             Err(error) => return Err(error.context(format!("run the step {step}"))),
         };
         if self.has_second_site() {

@@ -2,6 +2,7 @@
 #![expect(clippy::print_stdout, reason = "a run reports each seed as it goes")]
 
 mod coverage;
+mod exclusions;
 mod explore;
 mod history;
 mod model;
@@ -23,7 +24,19 @@ use crate::operations::OPERATIONS;
 const SHRUNK_MAX: usize = 3;
 
 /// Operations that need so much beforehand that a short run of seeds may lack them.
-const RARE: [&str; 2] = [
+const RARE: [&str; 4] = [
+    "1 store by=Ana in=shop fact shared
+     2 restart
+     3 wait
+     4 store by=Ben in=shop fact shared
+     5 prune",
+    "1 mask_pins in=depot
+     2 rename in=depot
+     3 store_pin by=Ana
+     4 confine in=depot
+     5 store by=Bot in=depot fact shared
+     6 store by=Ana in=shop fact shared
+     7 store_twin by=Ben of=6a",
     "1 restrict by=Ana pattern restricted Ben
      2 store by=Ana in=acme/api fact shared
      3 restrict by=Ana in=acme/api project restricted Ben

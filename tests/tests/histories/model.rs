@@ -121,6 +121,10 @@ pub(crate) struct Rule {
 #[derive(Clone, Default)]
 pub(crate) struct Model {
     pub statements: Vec<Statement>,
+    /// Words that a redaction rule has masked on their way in. No undo or rollback concerns them.
+    pub never_stored: Vec<Statement>,
+    /// The one project of the service's key.
+    pub confined_to: Option<Home>,
     /// By project or pattern.
     pub rules: BTreeMap<&'static str, Rule>,
     /// Whether the repository's own rule gains the new members of its pattern.
@@ -147,6 +151,9 @@ impl Model {
             return who == home;
         }
         let rule = self.rule(home);
+        if who == SERVICE && self.confined_to.is_some_and(|only| only != home) {
+            return false;
+        }
         let has_arrived = who != REMOTE || CROSSING.contains(&home);
         has_arrived && (rule.access != Access::Restricted || rule.members.contains(who))
     }
@@ -159,6 +166,13 @@ impl Model {
     /// A project that is closed still lets its writers delete and retire.
     pub(crate) fn adds_text(&self, who: Who, home: Home) -> bool {
         self.writes(who, home) && !self.closed.contains(home)
+    }
+
+    /// Whether a project certainly holds something.
+    pub(crate) fn is_used(&self, home: Home) -> bool {
+        self.statements
+            .iter()
+            .any(|one| one.home == home && one.marks.is_empty())
     }
 
     pub(crate) fn is_private(&self, home: Home) -> bool {
@@ -269,7 +283,8 @@ impl Model {
 
     /// The promises that one reply breaks, each with the statement.
     pub(crate) fn judge(&self, who: Who, view: &View, reply: &str) -> Vec<(Promise, &Statement)> {
-        let mut broken = Vec::new();
+        let masked = self.never_stored.iter().filter(|one| reply.contains(&one.word));
+        let mut broken = Vec::from_iter(masked.map(|one| (Promise::Leak, one)));
         for word in BTreeSet::from_iter(self.statements.iter().map(|one| &one.word)) {
             let mut all = Vec::from_iter(self.statements.iter().filter(|one| one.word == *word));
             // A note may be extracted from any sentence, so a sentence stands for one in a project that has no other with its word.

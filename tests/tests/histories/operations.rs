@@ -6,6 +6,7 @@ mod erasure;
 mod notes;
 mod projects;
 mod removal;
+mod rules;
 mod sites;
 pub(crate) mod sources;
 mod tenant;
@@ -66,9 +67,9 @@ impl Operation {
     }
 }
 
-pub(crate) const FEATURES: [&str; 15] = [
+pub(crate) const FEATURES: [&str; 16] = [
     "chats", "correct", "forget", "delete", "clear", "erase", "members", "rename", "move", "sources", "export",
-    "backup", "copy", "time", "site",
+    "backup", "copy", "time", "site", "rules",
 ];
 /// These replace the tenant or restart its server, which would end the link to a second site.
 pub(crate) const AT_ONE_SITE: [&str; 3] = ["backup", "copy", "time"];
@@ -101,6 +102,7 @@ const fn operation(
 #[rustfmt::skip]
 pub(crate) static OPERATIONS: &[Operation] = &[
     operation("store", &[], 3, Target::Nothing, &[KINDS, PLACES], notes::store),
+    operation("store_twin", &["correct", "forget", "delete"], 2, Target::CurrentNote, &[], notes::store_twin),
     operation("edit", &["correct", "move"], 3, Target::Current, &[], notes::edit),
     operation("replace", &["correct"], 3, Target::Current, &[], notes::replace),
     operation("retire", &["correct"], 2, Target::Current, &[], notes::retire),
@@ -132,7 +134,11 @@ pub(crate) static OPERATIONS: &[Operation] = &[
     operation("open", &["members"], 1, Target::Nothing, &[SCOPES], access::open),
     operation("inherit", &["members"], 1, Target::Nothing, &[], access::inherit),
 
-    operation("rename", &["rename"], 3, Target::Nothing, &[], projects::rename),
+    operation("confine", &["rules"], 2, Target::Nothing, &[], rules::confine),
+    operation("mask_pins", &["rules"], 3, Target::Nothing, &[], rules::mask_pins),
+    operation("store_pin", &["rules"], 3, Target::Nothing, &[], rules::store_pin),
+
+    operation("rename", &["rename", "rules"], 3, Target::Nothing, &[], projects::rename),
     operation("join_projects", &["rename"], 2, Target::Nothing, &[], projects::join),
     operation("finish_project", &["rename"], 1, Target::Nothing, &[], projects::finish),
     operation("remove_project", &["rename"], 1, Target::Nothing, &[], projects::remove),

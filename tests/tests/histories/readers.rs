@@ -38,6 +38,7 @@ pub(crate) static READERS: &[Reader] = &[
     reader("changes", view(ALL_FORMS, HISTORY, &[]), changes),
     reader("places", view(ALL_FORMS, &[], &[]), places),
     reader("writers", view(ALL_FORMS, HISTORY, &[]), writers),
+    reader("nearest", view(MEMORIES, HISTORY, &[]), nearest),
     reader("replay", view(ALL_FORMS, HISTORY, &[]), replay),
     reader("research", view(ALL_FORMS, HISTORY, &[]), research),
     reader("bundle", view(ALL_FORMS, HISTORY, &[]), bundle),
@@ -131,6 +132,31 @@ fn writers(history: &History, who: Who) -> Result<String> {
     for writer in [crate::model::ANA, "me"] {
         let arguments = json!({"by": writer, "since": "2020-01-01", "token_budget": BUDGET});
         all += &or_refusal(history.agent(who, "query_graph", arguments))?;
+    }
+    Ok(all)
+}
+
+/// A write is shown the nearest lines of its own project and of other open ones. The note has no statement's word, and ends at once.
+fn nearest(history: &History, who: Who) -> Result<String> {
+    let Some(project) = PROJECTS
+        .into_iter()
+        .find(|project| history.model.adds_text(who, project) && !history.model.is_private(project))
+    else {
+        return Ok(String::new());
+    };
+    let mut all = String::new();
+    for statement in history
+        .model
+        .statements
+        .iter()
+        .filter(|one| one.form == Form::Note)
+        .take(2)
+    {
+        let text = statement.text.replace(&statement.word, "nothing");
+        let note = json!({
+            "label": text, "content": text, "node_type": "fact", "project": history.name_of(who, project), "valid_to": "now",
+        });
+        all += &or_refusal(history.agent(who, "store_node", note))?;
     }
     Ok(all)
 }

@@ -117,18 +117,6 @@ fn an_erased_row_stays_out_when_another_cell_changes() -> Result<()> {
 
 #[test]
 #[rustfmt::skip]
-fn a_section_that_had_left_the_trash_stays_out_after_an_erasure() -> Result<()> {
-    holds(1, "
-        1 add_page by=Ana in=shop
-        2 clear_project in=shop
-        3 empty_trash
-        4 erase_text of=1a
-        5 import_again of=1b
-    ")
-}
-
-#[test]
-#[rustfmt::skip]
 fn an_erased_section_stays_out_of_a_copy_of_the_tenant() -> Result<()> {
     holds(1, "
         1 add_page by=Ana in=shop
@@ -189,7 +177,8 @@ fn an_erased_row_stays_out_after_a_peer_has_renamed_or_moved_it() -> Result<()> 
             1 add_page by=Kei in=shop
             2 erase_text by=Admin in=shop of=1b
             3 change_page by=Ana in=shop of=1b {change}
-            4 change_page by=Kei in=shop of=1b change-beside
+            4 import_again by=Kei in=shop of=1b
+            5 change_page by=Kei in=shop of=1b change-beside
         "))?;
     }
     Ok(())

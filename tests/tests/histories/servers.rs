@@ -16,7 +16,7 @@ use waggle_tests::site::Site;
 const DIMENSIONS: usize = 384;
 const DAY_MS: i64 = 86_400_000;
 
-/// A call that the product answered with an error. The model then stays as it is.
+/// A call that the product answered with an error.
 #[derive(Debug)]
 pub(crate) struct Refused(pub String);
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::Result;
 
-use crate::history::{History, applies_if};
+use crate::history::{History, applies_if, may_be_refused};
 use crate::model::{ADMIN, Access, CROSSING, Fate, PATTERN, REMOTE, REPOSITORY, Rule, Who};
 use crate::step::Step;
 
@@ -134,7 +134,9 @@ pub(super) fn inherit(history: &mut History, _: &Step) -> Result<()> {
         rule.access = pattern.access;
     }
     rule.members.extend(pattern.members);
-    change_members(history, REPOSITORY, "--inherit", rule)?;
+    let is_known = history.model.rules.contains_key(REPOSITORY) || history.model.is_used(REPOSITORY);
+    let changed = change_members(history, REPOSITORY, "--inherit", rule);
+    may_be_refused(changed, !is_known, "the repository is neither listed nor in use")?;
     history.model.inherits = true;
     Ok(())
 }

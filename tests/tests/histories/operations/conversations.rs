@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::{notes, removal};
 use crate::history::{DoesNotApply, History, applies_if};
-use crate::model::{CROSSING, Fate, Form, Mark, Model, Statement, Who};
+use crate::model::{CROSSING, Fate, Form, Mark, Statement};
 use crate::step::Step;
 
 /// How a request to forget begins if it does not repeat the note.
@@ -104,7 +104,13 @@ impl Conversation {
         } else {
             body["user_message"] = json!(prompt);
             body["assistant_response"] = json!(answer);
-            history.agent(who, "observe_conversation", body)?;
+            // After a deletion or private note without a quote, the reply asks to repeat an exchange that is about something else.
+            if history
+                .agent(who, "observe_conversation", body.clone())?
+                .contains("not_kept")
+            {
+                history.agent(who, "observe_conversation", body)?;
+            }
         }
         let recorded = |one: &mut Statement| one.marks.retain(|mark| mark.fate != Fate::Unrecorded);
         history.model.change(|one| one.item == session, recorded);
@@ -142,6 +148,12 @@ pub(super) fn finish_all(history: &mut History) -> Result<()> {
     Ok(())
 }
 
+/// Whether an exchange that must be hidden has yet to be recorded. Only the server's memory has the quote of its request.
+pub(super) fn awaits_request(history: &History) -> bool {
+    let is_request = |one: &Statement| one.has(Fate::Unrecorded) && one.has(Fate::Hidden);
+    history.model.statements.iter().any(is_request)
+}
+
 pub(super) fn talk(history: &mut History, step: &Step) -> Result<()> {
     let mut conversation = Conversation::begin(history, step)?;
     conversation.add_task(history);
@@ -158,9 +170,7 @@ pub(super) fn decide(history: &mut History, step: &Step) -> Result<()> {
     let mut conversation = Conversation::begin(history, step)?;
     let mut note = history.invent('a', Form::Note, step.project, step.who);
     note.extracted_from = Some(exchange_of(step.number));
-    // Two decisions on one topic would otherwise share half their words, so that one would count as a repetition of the other.
-    let place = history.invent('c', Form::Said, step.project, step.who).word;
-    let decision = format!("We decided that {} in {place}.", note.text);
+    let decision = format!("We decided that {}.", note.text);
     conversation.say(history, 'b', Some((&note, decision)), &[]);
     conversation.say(history, 'n', Some((&note, echo(&note.text))), &[]);
     conversation.add_task(history);
@@ -205,25 +215,6 @@ pub(super) fn correct(history: &mut History, step: &Step) -> Result<()> {
     tell_of_note(history, conversation, &note)
 }
 
-/// Two reworded requests of one person differ in one word, so each may stay hidden while the other's note is gone. Marks the earlier
-/// ones, and returns the marks of the new one.
-fn relate_to_earlier_requests(model: &mut Model, who: Who, note: &Statement) -> Vec<Mark> {
-    let doubt = model.new_mark(Fate::Hidden, Some("it repeats another request, whose note is gone"));
-    let while_gone = |item: Option<String>| Mark {
-        depends_on: item,
-        ..doubt.clone()
-    };
-    let is_request = |one: &&Statement| one.author == who && one.text.starts_with(REWORDED);
-    let mut marks = Vec::new();
-    for request in Vec::from_iter(model.statements.iter().filter(is_request).cloned()) {
-        let item = request.marks.iter().find_map(|mark| mark.depends_on.clone());
-        marks.extend(item.map(|item| while_gone(Some(item))));
-        let tells_of_it = |one: &Statement| one.item == request.item && one.word == request.word;
-        model.add_mark(tells_of_it, &while_gone(Some(note.item.clone())));
-    }
-    marks
-}
-
 pub(super) fn forget(history: &mut History, step: &Step) -> Result<()> {
     let mut conversation = Conversation::begin(history, step)?;
     let note = history.target(step)?;
@@ -247,9 +238,6 @@ pub(super) fn forget(history: &mut History, step: &Step) -> Result<()> {
     let repeats = |one: &Statement| one.text.contains(&note.text) && writable.writes(step.who, one.home);
     history.model.add_mark(|one| is_own(one) && repeats(one), &hidden);
     let mut marks = vec![hidden];
-    if step.has("reworded") {
-        marks.extend(relate_to_earlier_requests(&mut history.model, step.who, &note));
-    }
     if note.was_private {
         let why = "the words of a private note may stay hidden after an undo";
         marks.push(history.model.new_mark(Fate::Hidden, Some(why)));

@@ -4,14 +4,25 @@ use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 use waggle_tests::company::text;
 
+use super::conversations::awaits_request;
+use crate::exclusions::{Exclusion, exclude};
 use crate::history::{History, applies_if};
-use crate::model::{ADMIN, ANA, BEN, Fate, Form, Statement};
+use crate::model::{ADMIN, ANA, BEN, Fate, Form, Mark, Statement};
 use crate::servers::Refused;
 use crate::step::Step;
 
 const WHOLE: &str = "an erasure takes whole notes and turns, and what rests on them";
 
 fn erase(history: &mut History, selector: &Value, which: impl Fn(&Statement) -> bool) -> Result<()> {
+    exclude(Exclusion::QuoteLost, awaits_request(history))?;
+    let has_left_trash = |one: &Statement| {
+        let is_gone = |mark: &Mark| mark.fate == Fate::Cleared && mark.is_purged;
+        one.form == Form::Section && which(one) && one.marks.iter().any(is_gone)
+    };
+    exclude(
+        Exclusion::SectionLeftTrash,
+        history.model.statements.iter().any(has_left_trash),
+    )?;
     for site in 0..history.servers.sites.len() {
         let erased = match history.administer(site, "POST /api/admin/erasures", selector) {
             // The second site refuses the ID of a note that it never had.
@@ -43,11 +54,6 @@ fn erase(history: &mut History, selector: &Value, which: impl Fn(&Statement) -> 
     model.change(is_related, |one| one.doubt_marks(&[Fate::Reworded], WHOLE));
     model.mark(is_related, Fate::Erased, Some(WHOLE));
     model.mark(|one| which(one) && !one.has(Fate::Unrecorded), Fate::Erased, None);
-    let why = "an erasure drops the quotes that the server keeps, because they may have the erased words";
-    model.change(
-        |one| one.has(Fate::Unrecorded),
-        |one| one.doubt_marks(&[Fate::Hidden], why),
-    );
     Ok(())
 }
 

@@ -3,7 +3,7 @@
 use anyhow::Result;
 use serde_json::{Value, json};
 
-use crate::history::{History, applies_if};
+use crate::history::{History, applies_if, may_be_refused};
 use crate::model::{Fate, Form, Home, Mark, Model, SERVICE, Statement};
 use crate::step::Step;
 
@@ -39,6 +39,16 @@ pub(super) fn store(history: &mut History, step: &Step) -> Result<()> {
     write(history, step, &note, json!({}))
 }
 
+/// A note that differs from another in one word, as two notes about two colleagues do. Neither takes the other's fate.
+pub(super) fn store_twin(history: &mut History, step: &Step) -> Result<()> {
+    let first = history.target(step)?;
+    applies_if(history.model.adds_text(step.who, first.home))?;
+    let mut twin = history.invent('a', Form::Note, first.home, step.who);
+    twin.text = first.text.replace(&first.word, &twin.word);
+    twin.key = first.key;
+    write(history, step, &twin, json!({}))
+}
+
 /// Gives a note or section a new wording, which it returns. `request` makes the user's words from that.
 pub(super) fn reword(history: &mut History, step: &Step, request: Option<fn(&str) -> String>) -> Result<Statement> {
     let old = history.target(step)?;
@@ -48,7 +58,9 @@ pub(super) fn reword(history: &mut History, step: &Step, request: Option<fn(&str
     if let Some(request) = request {
         arguments["request"] = json!(request(&new.text));
     }
-    history.permitted(step.who, old.home, history.agent(step.who, "update_node", arguments))?;
+    let edited = history.agent(step.who, "update_node", arguments);
+    let edited = may_be_refused(edited, history.model.closed.contains(old.home), "its project is closed");
+    history.permitted(step.who, old.home, edited)?;
     history.model.mark(|one| one.name == old.name, Fate::Reworded, None);
     history.model.statements.push(new.clone());
     Ok(new)

@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 
 use super::{access, conversations};
-use crate::history::{History, applies_if};
+use crate::history::{History, applies_if, may_be_refused};
 use crate::model::{ADMIN, Access, CROSSING, REPOSITORY};
 use crate::step::Step;
 
@@ -14,7 +14,14 @@ pub(super) fn rename(history: &mut History, step: &Step) -> Result<()> {
         true => format!("new-{old}"),
         false => step.project.to_owned(),
     };
-    history.command(ADMIN, &format!("project rename {old} {new}"))?;
+    let model = &history.model;
+    let is_unlisted = step.project == REPOSITORY || model.closed.contains(step.project);
+    let renamed = history.command(ADMIN, &format!("project rename {old} {new}"));
+    may_be_refused(
+        renamed,
+        is_unlisted && !model.is_used(step.project),
+        "the project is neither listed nor in use",
+    )?;
     history.renamed.insert(step.project, new);
     if step.project == REPOSITORY {
         access::copy_pattern(history);
@@ -26,24 +33,23 @@ pub(super) fn rename(history: &mut History, step: &Step) -> Result<()> {
 pub(super) fn join(history: &mut History, _: &Step) -> Result<()> {
     let [kept, taken] = CROSSING;
     let model = &history.model;
-    let is_used = |home| {
-        model
-            .statements
-            .iter()
-            .any(|one| one.home == home && one.marks.is_empty())
-    };
-    applies_if(is_used(kept) && is_used(taken) && model.closed.is_empty() && !history.is_joined)?;
+    applies_if(model.is_used(kept) && model.is_used(taken) && model.closed.is_empty() && !history.is_joined)?;
     // The model has one folder for each project, and one name for each at the second site.
     applies_if(!history.folders.contains_key(taken) && !history.has_second_site())?;
+    // A key's rule names one half, and the model has no halves.
+    applies_if(model.confined_to.is_none())?;
     conversations::finish_all(history)?;
-    history.command(ADMIN, &format!("project rename {kept} {taken}"))?;
+    let readers = CROSSING.map(|home| {
+        let rule = history.model.rule(home);
+        (rule.access == Access::Restricted).then_some(rule.members)
+    });
+    let has_rule = history.masked.is_some_and(|home| CROSSING.contains(&home));
+    let joined = history.command(ADMIN, &format!("project rename {kept} {taken}"));
+    let differ = readers[0] != readers[1] || has_rule;
+    may_be_refused(joined, differ, "the two projects have different readers or rules")?;
+    ensure!(!differ, "projects with different readers or rules were joined");
     let model = &mut history.model;
-    let rules = CROSSING.map(|home| model.rule(home));
-    let readers = rules
-        .clone()
-        .map(|rule| (rule.access == Access::Restricted).then_some(rule.members));
-    ensure!(readers[0] == readers[1], "projects with different readers were joined");
-    let [mut rule, other] = rules;
+    let [mut rule, other] = CROSSING.map(|home| model.rule(home));
     rule.access = rule.access.max(other.access);
     rule.members.extend(other.members);
     model.rules.remove(taken);
@@ -70,11 +76,21 @@ fn close(history: &mut History, step: &Step, verb: &str) -> Result<()> {
 }
 
 pub(super) fn finish(history: &mut History, step: &Step) -> Result<()> {
-    close(history, step, "finish")
+    let is_unknown = step.project == REPOSITORY && !history.model.is_used(REPOSITORY);
+    may_be_refused(
+        close(history, step, "finish"),
+        is_unknown,
+        "the repository is neither listed nor in use",
+    )
 }
 
 pub(super) fn remove(history: &mut History, step: &Step) -> Result<()> {
-    close(history, step, "remove")
+    let removed = close(history, step, "remove");
+    may_be_refused(
+        removed,
+        step.project == REPOSITORY,
+        "only its pattern may be on the list",
+    )
 }
 
 pub(super) fn resume(history: &mut History, step: &Step) -> Result<()> {

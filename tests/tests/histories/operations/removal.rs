@@ -3,6 +3,7 @@
 use anyhow::{Context, Result};
 use serde_json::json;
 
+use crate::exclusions::{Exclusion, exclude};
 use crate::history::{DoesNotApply, History, applies_if};
 use crate::model::{ADMIN, CROSSING, Fate, Form, Mark, Model, REMOTE, Statement, Who};
 use crate::step::Step;
@@ -125,19 +126,14 @@ pub(super) fn clear_project(history: &mut History, step: &Step) -> Result<()> {
             .iter()
             .any(|one| one.home == step.project && one.marks.is_empty()),
     )?;
-    let clear = |history: &History, name: &str| {
-        let arguments = json!({"project": name, "confirm": true});
+    exclude(
+        Exclusion::JoinedProjectCleared,
+        history.is_joined && step.project == CROSSING[0],
+    )?;
+    let arguments = json!({"project": history.name_of(ADMIN, step.project), "confirm": true});
+    to_trash(history, ADMIN, |history| {
         history.call(ADMIN, "POST /api/tools/clear_project", &arguments)
-    };
-    // Joined projects take one call for each name. That makes two batches, and an undo of the model takes one.
-    if history.is_joined && step.project == CROSSING[0] {
-        for name in CROSSING {
-            clear(history, name)?;
-        }
-    } else {
-        let name = history.name_of(ADMIN, step.project);
-        to_trash(history, ADMIN, |history| clear(history, &name))?;
-    }
+    })?;
     history.model.mark(|one| one.home == step.project, Fate::Cleared, None);
     Ok(())
 }
@@ -219,12 +215,5 @@ pub(super) fn empty_trash(history: &mut History, _: &Step) -> Result<()> {
     history.call(ADMIN, "POST /api/trash/empty", &json!({"confirm": true}))?;
     history.batches.clear();
     purge(&mut history.model);
-    if history.has_restarted {
-        let why = "after a restart only the trash has the words that a request may repeat";
-        history.model.change(
-            |one| one.has(Fate::Unrecorded),
-            |one| one.doubt_marks(&[Fate::Hidden], why),
-        );
-    }
     Ok(())
 }

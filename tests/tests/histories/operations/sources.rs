@@ -1,12 +1,13 @@
 //! A folder of pages for each project, which is imported as a source after every change.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::ops::Range;
 
 use anyhow::{Context, Result, ensure};
 
-use crate::history::{DoesNotApply, History, applies_if, site_of};
+use crate::exclusions::{Exclusion, exclude};
+use crate::history::{DoesNotApply, Forbidden, History, applies_if, may_be_refused, site_of};
 use crate::model::{ADMIN, Fate, Form, Home, Mark, Model, Statement};
 use crate::step::Step;
 
@@ -21,6 +22,8 @@ struct Section {
     room: u32,
     /// Its page has left the folder.
     is_dropped: bool,
+    /// The site that has moved it to another page, until the other site has imported it there too.
+    moved_at: Option<usize>,
 }
 
 #[derive(Clone, Default)]
@@ -115,15 +118,16 @@ fn return_to_source(model: &mut Model, filed: &Statement) {
 }
 
 fn import(history: &mut History, step: &Step, project: Home, folder: Folder) -> Result<()> {
-    import_with(history, step, project, folder, "")
+    import_with(history, step, project, folder, "").map(drop)
 }
 
 fn is_made_in(steps: &Range<u32>, statement: &Statement) -> bool {
     statement.steps.first().is_some_and(|first| steps.contains(first))
 }
 
-/// Marks reach only the sites that had the section. The other one gets its ID, which covers the path and the text.
-fn note_bare_tombstones(history: &mut History, step: &Step, folder: &Folder) {
+/// Whether the importer's site lacks the marks of an erased section of the folder. Marks reach only the sites that had the section.
+/// The other site gets its ID once the link is back, which covers the first path and text.
+fn misses_erasure(history: &History, step: &Step, folder: &Folder) -> bool {
     for section in &folder.0 {
         let Some(one) = history.model.named(&section.statement.name) else {
             continue;
@@ -131,22 +135,19 @@ fn note_bare_tombstones(history: &mut History, step: &Step, folder: &Folder) {
         let is_unchanged = one.steps.first().is_some_and(|first| {
             section.page == format!("page-{first}.md") && section.room == *first && one.name == one.item
         });
-        let came_and_went = |steps: &Range<u32>| {
+        for steps in history.outages.iter().filter(|steps| is_made_in(steps, one)) {
             let is_erasure = |mark: &Mark| mark.fate == Fate::Erased && steps.contains(&mark.step);
-            is_made_in(steps, one) && one.marks.iter().any(is_erasure)
-        };
-        if !is_unchanged && site_of(one.author) != site_of(step.who) && history.outages.iter().any(came_and_went) {
-            let why = "a site that never had an erased section does not know it under another path, or with other text";
-            history.model.change(
-                |one| one.name == section.statement.name,
-                |one| one.doubt_marks(&[Fate::Erased], why),
-            );
+            let has_its_id = is_unchanged && steps.end != u32::MAX;
+            if one.marks.iter().any(is_erasure) && site_of(one.author) != site_of(step.who) && !has_its_id {
+                return true;
+            }
         }
     }
+    false
 }
 
-/// An import may hold a page's text only if something may have been erased. Nobody then knows whether that text is there.
-fn note_held(history: &mut History, folder: &Folder, printed: &str) -> Result<()> {
+/// The pages that the import left as they were. A page may wait only if something may have been erased.
+fn waiting_pages(history: &History, folder: &Folder, printed: &str) -> Result<BTreeSet<String>> {
     // Of a section that came and went during an outage, the other site gets only a tombstone, which does not say why it went.
     let is_from_outage = |section: &Section| {
         history
@@ -156,26 +157,26 @@ fn note_held(history: &mut History, folder: &Folder, printed: &str) -> Result<()
     };
     let has_bare_tombstones = history.tenant != "dev" || folder.0.iter().any(is_from_outage);
     let may_be_erased = has_bare_tombstones || history.model.statements.iter().any(|one| one.has(Fate::Erased));
-    for section in &folder.0 {
-        if printed.contains(&format!("{}: some text is held", section.page)) {
-            ensure!(may_be_erased, "text is held although nothing was erased: {printed}");
-            let why = "its page has text that is held";
-            history
-                .model
-                .mark(|one| one.name == section.statement.name, Fate::Expired, Some(why));
-        }
-    }
-    Ok(())
+    let mut pages = BTreeSet::from_iter(folder.pages().into_keys());
+    pages.retain(|page| printed.contains(&format!("{page}: the page is held")));
+    ensure!(
+        pages.is_empty() || may_be_erased,
+        "a page waits although nothing was erased: {printed}"
+    );
+    Ok(pages)
 }
 
-fn import_with(history: &mut History, step: &Step, project: Home, folder: Folder, options: &str) -> Result<()> {
+/// Returns whether the folder's change was stored. If the changed page waits, its writer takes the change back.
+fn import_with(history: &mut History, step: &Step, project: Home, folder: Folder, options: &str) -> Result<bool> {
     applies_if(history.model.adds_text(step.who, project))?;
+    exclude(Exclusion::ErasureUnknownAtSite, misses_erasure(history, step, &folder))?;
     let path = history.servers.path("wiki");
     if path.exists() {
         fs::remove_dir_all(&path)?;
     }
     fs::create_dir(&path)?;
-    for (name, text) in folder.pages() {
+    let pages = folder.pages();
+    for (name, text) in &pages {
         fs::write(path.join(name), text)?;
     }
     let name = history.name_of(step.who, project);
@@ -183,30 +184,29 @@ fn import_with(history: &mut History, step: &Step, project: Home, folder: Folder
         step.who,
         &format!("import --documents --project {name} --source wiki --yes {options} wiki"),
     )?;
+    let waiting = waiting_pages(history, &folder, &printed)?;
     let model = &mut history.model;
-    for Section {
-        statement, is_dropped, ..
-    } in &folder.0
-    {
+    for section in folder.0.iter().filter(|section| !waiting.contains(&section.page)) {
+        let statement = &section.statement;
         if model.named(&statement.name).is_none() {
             model.statements.push(statement.clone());
         }
         model.change(|one| one.item == statement.item, |_| {});
-        match is_dropped {
+        match section.is_dropped {
             true => leave_source(model, &statement.item),
             false => return_to_source(model, statement),
         }
     }
-    if let Some(steps) = history.outages.last().filter(|_| history.outage.is_some()) {
-        let why = "a site that never had a section cannot know during an outage that it was erased";
-        let is_unknown =
-            |one: &Statement| folder.has(one) && is_made_in(steps, one) && site_of(one.author) != site_of(step.who);
-        model.change(is_unknown, |one| one.doubt_marks(&[Fate::Erased], why));
+    let before = history.folders.get(project).map(Folder::pages).unwrap_or_default();
+    let is_stored = waiting.iter().all(|page| before.get(page) == pages.get(page));
+    if is_stored {
+        let mut folder = folder;
+        for section in &mut folder.0 {
+            section.moved_at = section.moved_at.filter(|site| *site == site_of(step.who));
+        }
+        history.folders.insert(project, folder);
     }
-    note_bare_tombstones(history, step, &folder);
-    note_held(history, &folder, &printed)?;
-    history.folders.insert(project, folder);
-    Ok(())
+    Ok(is_stored)
 }
 
 /// The step's section, with its folder and its position there.
@@ -230,6 +230,7 @@ pub(super) fn add_page(history: &mut History, step: &Step) -> Result<()> {
             is_table: letter == 'b',
             room: step.number,
             is_dropped: false,
+            moved_at: None,
         });
     }
     import(history, step, step.project, folder)
@@ -240,30 +241,17 @@ pub(super) fn import_again(history: &mut History, step: &Step) -> Result<()> {
     import(history, step, statement.home, folder)
 }
 
-/// An administrator has seen the held text and wants it, whatever was erased. Anybody else is refused, or releases nothing.
+/// An administrator changes a page and wants all of it, whatever was erased.
 pub(super) fn release(history: &mut History, step: &Step) -> Result<()> {
-    let (statement, folder, position) = section_of(history, step)?;
-    let Section { page, is_dropped, .. } = folder.0[position].clone();
-    // A refused release still imports the other pages, which the model follows only if they are unchanged.
-    let is_settled = |section: &Section| {
-        history
-            .model
-            .named(&section.statement.name)
-            .is_some_and(|one| !one.has(Fate::Cleared))
+    let (_, folder, position) = section_of(history, step)?;
+    let page = folder.0[position].page.clone();
+    let change = Step {
+        who: ADMIN,
+        options: vec!["change-beside"],
+        ..step.clone()
     };
-    applies_if(!is_dropped && (step.who == ADMIN || folder.0.iter().all(is_settled)))?;
-    import_with(
-        history,
-        step,
-        statement.home,
-        folder.clone(),
-        &format!("--release {page}"),
-    )?;
-    for section in folder
-        .0
-        .iter()
-        .filter(|section| section.page == page && step.who == ADMIN)
-    {
+    change_page_with(history, &change, &format!("--release {page}"))?;
+    for section in folder.0.iter().filter(|section| section.page == page) {
         let is_its = |one: &Statement| one.word == section.statement.word;
         let why = "an administrator has released its page";
         history.model.change(is_its, |one| {
@@ -274,9 +262,25 @@ pub(super) fn release(history: &mut History, step: &Step) -> Result<()> {
 }
 
 pub(super) fn change_page(history: &mut History, step: &Step) -> Result<()> {
+    change_page_with(history, step, "")
+}
+
+fn change_page_with(history: &mut History, step: &Step, options: &str) -> Result<()> {
     let (old, mut folder, position) = section_of(history, step)?;
     applies_if(!folder.0[position].is_dropped)?;
     let page = folder.0[position].page.clone();
+    exclude(
+        Exclusion::FileOverrulesDeletion,
+        step.has("change-beside") && old.has(Fate::Deleted),
+    )?;
+    let was_moved_elsewhere = folder.0[position]
+        .moved_at
+        .is_some_and(|site| site != site_of(step.who));
+    let changes_erased_row = step.has("change-beside") && old.has(Fate::Erased);
+    exclude(
+        Exclusion::ChangeInAnotherPage,
+        changes_erased_row && was_moved_elsewhere,
+    )?;
     let new_page = format!("page-{}.md", step.number);
     if step.has("rewrite") {
         folder.0[position].statement = history.invent('a', Form::Section, old.home, step.who);
@@ -285,17 +289,21 @@ pub(super) fn change_page(history: &mut History, step: &Step) -> Result<()> {
         folder.0[position].room = step.number + 100;
     } else if step.has("move-section") {
         folder.0[position].page = new_page;
+        folder.0[position].moved_at = Some(site_of(step.who));
     } else {
         for section in folder.0.iter_mut().filter(|section| section.page == page) {
             section.page.clone_from(&new_page);
+            section.moved_at = Some(site_of(step.who));
         }
     }
     let filed = folder.0[position].statement.name.clone();
-    import(history, step, old.home, folder)?;
+    let is_stored = import_with(history, step, old.home, folder, options)?;
+    ensure!(is_stored || options.is_empty(), "a released page waits");
+    ensure!(is_stored, Forbidden("the page waits"));
 
     let model = &mut history.model;
     if step.has("rewrite") || step.has("change-beside") {
-        let why = "a source that changes a corrected or deleted section says something new, which wins";
+        let why = "a file that changes a corrected section is newer than the correction";
         let items = with_corrections(model, &old.item);
         model.mark(
             |one| items.contains(&one.item) && one.name != old.name && one.name != filed,
@@ -312,7 +320,7 @@ pub(super) fn change_page(history: &mut History, step: &Step) -> Result<()> {
                 );
             }
         } else {
-            let fates = [Fate::Reworded, Fate::Ended, Fate::Deleted];
+            let fates = [Fate::Reworded, Fate::Ended];
             model.change(|one| one.name == old.name, |one| one.doubt_marks(&fates, why));
         }
     }
@@ -334,7 +342,17 @@ pub(super) fn remove_source(history: &mut History, step: &Step) -> Result<()> {
         "source remove wiki --project {}",
         history.name_of(step.who, statement.home)
     );
-    history.permitted(step.who, statement.home, history.command(step.who, &command))?;
+    let is_stored = |section: &Section| {
+        let stored = history.model.named(&section.statement.name);
+        stored.is_some_and(|one| one.marks.is_empty())
+    };
+    let removed = history.command(step.who, &command);
+    let removed = may_be_refused(
+        removed,
+        !folder.0.iter().any(is_stored),
+        "the source may have no section left",
+    );
+    history.permitted(step.who, statement.home, removed)?;
     for section in &folder.0 {
         leave_source(&mut history.model, &section.statement.item);
     }

@@ -5,7 +5,8 @@ use serde_json::json;
 use waggle_tests::site::eventually;
 
 use super::{access, conversations, removal};
-use crate::history::{DoesNotApply, History, applies_if};
+use crate::exclusions::{Exclusion, exclude};
+use crate::history::{DoesNotApply, History, applies_if, may_be_refused};
 use crate::model::{ADMIN, Fate, Form, Mark, PATTERN, REPOSITORY, SERVICE, Statement, Who, is_personal};
 use crate::step::Step;
 
@@ -34,7 +35,16 @@ pub(super) fn export(history: &mut History, step: &Step) -> Result<()> {
 /// Importing an old export undoes no deletion and no correction.
 pub(super) fn import_export(history: &mut History, _: &Step) -> Result<()> {
     let (who, file) = history.export.as_ref().context(DoesNotApply)?;
-    import(history, who, file)
+    let model = &history.model;
+    let may_lack_rights = model
+        .statements
+        .iter()
+        .any(|one| !is_personal(one.home) && !model.adds_text(who, one.home));
+    may_be_refused(
+        import(history, who, file),
+        may_lack_rights,
+        "its importer cannot write to all of its projects",
+    )
 }
 
 fn operate(history: &History, words: &str) -> Result<String> {
@@ -108,6 +118,8 @@ pub(super) fn roll_back(history: &mut History, _: &Step) -> Result<()> {
 
 /// The company goes on in another tenant, whose people are new.
 pub(super) fn change_tenant(history: &mut History, step: &Step) -> Result<()> {
+    // An export is made by the service, which must see every open project for that.
+    applies_if(step.has("by-backup") || history.model.confined_to.is_none())?;
     // An export has no settings, so two joined projects would be two again.
     applies_if(step.has("by-backup") || !history.is_joined)?;
     conversations::finish_all(history)?;
@@ -135,6 +147,8 @@ pub(super) fn change_tenant(history: &mut History, step: &Step) -> Result<()> {
 
 fn enter(history: &mut History, file: Option<String>) -> Result<()> {
     history.hire()?;
+    history.model.confined_to = None;
+    history.masked = None;
     let before = history.model.clone();
     if let Some(file) = &file {
         import(history, ADMIN, file)?;
@@ -166,7 +180,6 @@ fn enter(history: &mut History, file: Option<String>) -> Result<()> {
 
 fn restart_after(history: &mut History, days: i64) -> Result<()> {
     history.servers.restart(days)?;
-    history.has_restarted = true;
     for caller in history.callers.values_mut() {
         *caller = caller.at(&history.servers.sites[0]);
     }
@@ -174,26 +187,8 @@ fn restart_after(history: &mut History, days: i64) -> Result<()> {
 }
 
 pub(super) fn restart(history: &mut History, _: &Step) -> Result<()> {
-    restart_after(history, 0)?;
-    let why = "a restart loses the quote, and a request in other words cannot be recognised without it";
-    let model = history.model.clone();
-    let is_in_trash = |one: &Statement| {
-        one.marks
-            .iter()
-            .all(|mark| !mark.is_purged && mark.fate != Fate::Erased)
-    };
-    let repeats = |said: &Statement| {
-        let mut notes = model
-            .statements
-            .iter()
-            .filter(|one| one.name != said.name && !one.has(Fate::Unrecorded));
-        notes.any(|note| said.text.contains(&note.text) && is_in_trash(note))
-    };
-    history.model.change(
-        |one| one.has(Fate::Unrecorded) && !repeats(one),
-        |one| one.doubt_marks(&[Fate::Hidden], why),
-    );
-    Ok(())
+    exclude(Exclusion::QuoteLost, conversations::awaits_request(history))?;
+    restart_after(history, 0)
 }
 
 pub(super) fn wait(history: &mut History, _: &Step) -> Result<()> {

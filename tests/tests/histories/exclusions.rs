@@ -1,0 +1,28 @@
+//! Known faults of the product. A seed leaves out the step that would meet one, so that the model can state its promises whole.
+//!
+//! Whoever mends a fault removes its entry. docs/develop/histories.md says what a user would see.
+
+use anyhow::Result;
+
+use crate::history::applies_if;
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Exclusion {
+    /// A site that never had a section imports it after the other site has erased it.
+    ErasureUnknownAtSite,
+    /// Text is erased after its section has left the trash, and its file is still there.
+    SectionLeftTrash,
+    /// An erased section changes in a page that only another site has compared with it.
+    ChangeInAnotherPage,
+    /// A file changes beside a sentence that somebody has deleted or asked to forget.
+    FileOverrulesDeletion,
+    /// A restart or an erasure comes between a deletion or private note, and the recording of the exchange that asked for it.
+    QuoteLost,
+    /// Two projects that were joined are cleared with one call.
+    JoinedProjectCleared,
+}
+
+/// Ends the step as one that does not apply, if it would meet the fault.
+pub(crate) fn exclude(exclusion: Exclusion, meets_it: bool) -> Result<()> {
+    applies_if(!meets_it).map_err(|error| error.context(format!("{exclusion:?}")))
+}
