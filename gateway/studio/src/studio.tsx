@@ -209,7 +209,7 @@ ignoreDoubleClicks();
 render(
     <SignIn
         purpose="See and correct what your agents remember."
-        hint="The key is kept until you close Studio’s last tab."
+        hint="The key is kept in this tab until you close it. Other tabs may ask for it again."
         identify={identify}
         singleSignOn
     >

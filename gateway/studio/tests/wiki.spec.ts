@@ -1,6 +1,7 @@
 // A colleague follows a link into Studio and reads it like a wiki, and an administrator cleans up after a service.
 import { randomUUID } from "node:crypto";
 import type { Page } from "@playwright/test";
+import type { Schemas } from "../src/api/types.ts";
 import { Api, createKey, type Site } from "./dev-server.ts";
 import {
     accept,
@@ -13,6 +14,7 @@ import {
     openDetails,
     PHONE,
     signIn,
+    storedInBrowser,
     test,
 } from "./fixtures.ts";
 
@@ -161,6 +163,52 @@ test("a source is a tree of folders, and a link opens another of its pages", asy
     await expect(document.getByRole("link")).toHaveText(["a hotel"]);
     await document.getByRole("link").click();
     await expect(document).toContainText("120 euros");
+});
+
+test("a link to a section leads to its page, and says where that is maintained", async ({ page, api }) => {
+    const text =
+        "# Leave\n\nYou have 30 days.\n\n## Travel\n\nBook [a hotel](hotels.md) or [a train](https://rail.example/).";
+    const files = [
+        { path: "leave.md", text },
+        { path: "hotels.md", text: "# Hotels\n\nA night may cost 120 euros." },
+    ];
+    const namesake = { path: "leave.md", text: "# Leave\n\nIt used to be 25 days." };
+    await api.call("POST", "/api/sources/import", { project, source: "archive", files: [namesake] });
+    await api.call("POST", "/api/sources/import", { project, source: "wiki", files });
+    const query = `project=${project}&source=wiki`;
+    const { pages } = await api.call<Schemas["Pages"]>("GET", `/api/sources/pages?${query}&path=leave.md`);
+    const { sections } = await api.call<Schemas["PageSections"]>(
+        "GET",
+        `/api/sources/sections?${query}&page=${pages[0]?.key ?? ""}`,
+    );
+    await signIn(page, api, `#memory=${sections.at(-1)?.id ?? ""}`);
+    await expect(noteText(page).getByRole("link")).toHaveText(["a hotel", "a train"]);
+    await expect(inspector(page)).toContainText("maintained in “wiki”");
+    await expectAccessible(page);
+    await button(inspector(page), "Edit").click();
+    await expect(page.getByRole("dialog")).toContainText("maintained in “wiki”");
+    await button(page, "Cancel").click();
+
+    const document = page.getByRole("list", { name: "Document", exact: true });
+    await button(page, "Open document").click();
+    await expect(document).toContainText("30 days");
+    await page.goBack();
+    await noteText(page).getByRole("link", { name: "a hotel" }).click();
+    await expect(document).toContainText("120 euros");
+});
+
+test("the form promises to keep a key only in its own tab", async ({ page, api }) => {
+    await signIn(page, api);
+    const second = await page.context().newPage();
+    await second.goto(`${api.url}/studio/licenses.txt`);
+    await second.goto(`${api.url}/studio/`);
+    await expect(button(second, "Sign out")).toBeVisible();
+    expect(await storedInBrowser(second)).toEqual([]);
+    await page.reload();
+    await expect(button(page, "Sign out")).toBeVisible();
+    await page.close();
+    await second.reload();
+    await expect(second.getByText("kept in this tab until you close it. Other tabs may ask")).toBeVisible();
 });
 
 test("the kinds are one filter, and a project has Rules once it has a rule", async ({ page, api }) => {

@@ -5,24 +5,22 @@ import { NoteMenu } from "../browse/NoteMenu.tsx";
 import { useMayWrite } from "../project/names.ts";
 import { useLoad } from "../ui/async.ts";
 import { Markdown, PageLinks } from "../ui/Markdown.tsx";
-import { href, navigate, toDocument, toMemory, type Route } from "../ui/route.ts";
+import { href, navigate, toMemory, type Route } from "../ui/route.ts";
 import { Await, Empty } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
-import { loadSections, pagesOf, UPLOADS, type Page } from "./api.ts";
+import { fittingPages, loadSections, pagesOf, UPLOADS, type Page } from "./api.ts";
 import { DeletePage, PageFacts } from "./Documents.tsx";
 import { DropArea } from "./DropArea.tsx";
-import { linkedPath } from "./links.ts";
+import { Maintained, usePageLinks } from "./Section.tsx";
 import { bodyOf, headingsOf } from "./sections.ts";
 import { useUploads } from "./Upload.tsx";
 
 type Section = Schemas["PageSection"];
 
 async function load(project: string, source: string, label: string) {
-    const fits = ({ path }: Page) => `${label} `.startsWith(`${path} `);
     // A label nearly always has the path before its headings, which saves listing the source.
-    let fitting = source ? (await pagesOf(project, source, label.split(" › ")[0])).filter(fits) : [];
-    if (!fitting.length) fitting = (await pagesOf(project, source)).filter(fits);
-    const [page] = fitting.toSorted((a, b) => b.path.length - a.path.length);
+    let [page] = source ? fittingPages(await pagesOf(project, source, label.split(" › ")[0]), label) : [];
+    page ??= fittingPages(await pagesOf(project, source), label)[0];
     return page ? { page, sections: await loadSections(page) } : null;
 }
 
@@ -76,15 +74,7 @@ export function DocumentReader({ source, label, back }: { source: string; label:
         revision,
     );
     const page = loaded.data?.page;
-    const hasLinks = !!loaded.data?.sections.some(({ content }) => content.includes("]("));
-    const neighbours = useLoad(
-        useCallback(async () => (hasLinks ? pagesOf(project, source) : []), [project, source, hasLinks]),
-    );
-    const paths = neighbours.data?.map(({ path }) => path) ?? [];
-    const linkTo = (address: string) => {
-        const path = page && linkedPath(address, page.path, paths);
-        return path && href(toDocument(project, source, path));
-    };
+    const linkTo = usePageLinks(page, loaded.data?.sections);
     const soughtAt = loaded.data?.sections.findIndex((section) => section.label === label);
     return (
         <DropArea onDrop={mayReplace && page ? (files) => uploads.send(files, page) : undefined}>
@@ -110,13 +100,7 @@ export function DocumentReader({ source, label, back }: { source: string; label:
                     found ? (
                         <PageLinks.Provider value={linkTo}>
                             <PageFacts page={found.page} withPath={!!found.page.title} />
-                            {source !== UPLOADS && (
-                                <p class="notice">
-                                    This page is maintained in{" "}
-                                    {source ? `“${source}”` : "a folder that somebody imported"}. Change its file there,
-                                    and the next import updates it here.
-                                </p>
-                            )}
+                            <Maintained page={found.page} />
                             <ol class="card document lines" aria-label="Document">
                                 {found.sections.map((section, at) => (
                                     <Part

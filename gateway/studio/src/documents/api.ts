@@ -1,6 +1,6 @@
 // A project's sources, their pages, and the changes that Studio makes to them.
 import { ApiError, patiently, request } from "../api/client.ts";
-import type { Schemas } from "../api/types.ts";
+import type { FullMemory, Schemas } from "../api/types.ts";
 import { EVERYWHERE } from "../context/load.ts";
 import { readerOf, readFile } from "./read.ts";
 
@@ -65,6 +65,28 @@ export async function loadPages(project: string): Promise<{ pages: Page[]; isCut
 export async function loadSections({ project, source, key }: Page) {
     const query = { project, source, page: key };
     return (await request<Schemas["PageSections"]>("GET", "api/sources/sections", { query })).sections;
+}
+
+/** The pages that a section with this label can belong to, the longest path first. */
+export function fittingPages(pages: Page[], label: string): Page[] {
+    return pages.filter(({ path }) => `${label} `.startsWith(`${path} `)).sort((a, b) => b.path.length - a.path.length);
+}
+
+/** The page that has this memory as a section. A memory in full names no source, and two sources can have the same path. */
+export async function pageOfSection({ id, label, content, project = "" }: FullMemory): Promise<Page | undefined> {
+    if (!content.startsWith(`${label}\n`) && !label.includes(" › ")) return undefined;
+    const { sources } = await request<Schemas["Sources"]>("GET", "api/sources", { query: { project } });
+    const names = sources.filter((one) => one.project === project).map(({ source }) => source);
+    // A label nearly always has the path before its headings, which saves listing the sources.
+    for (const path of [label.split(" › ")[0], undefined]) {
+        for (const source of [...names.slice(0, SOURCES_MAX), ...(path ? [""] : [])]) {
+            const pages = await pagesOf(project || EVERYWHERE, source, source ? path : undefined);
+            for (const page of fittingPages(pages, label)) {
+                if ((await loadSections(page)).some((section) => section.id === id)) return page;
+            }
+        }
+    }
+    return undefined;
 }
 
 export const removePage = ({ project, source, key }: Page) =>

@@ -1,7 +1,10 @@
-import { useState } from "preact/hooks";
+import { useCallback, useState } from "preact/hooks";
 import { ApiError, memoryPath, request } from "../api/client.ts";
 import type { FullMemory } from "../api/types.ts";
+import { pageOfSection } from "../documents/api.ts";
+import { Maintained } from "../documents/Section.tsx";
 import { hasOwnLabel } from "../graph/model.ts";
+import { useLoad } from "../ui/async.ts";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { Facts } from "../ui/Facts.tsx";
 import { TextField } from "../ui/fields.tsx";
@@ -46,6 +49,7 @@ interface Props {
 export function EditMemory({ memory, unsaved = {}, onClose: close }: Props) {
     const { changed } = useWorkspace();
     const [original] = useState(memory);
+    const page = useLoad(useCallback(() => pageOfSection(original), [original])).data;
     /** The newer version that a save ran into. */
     const [theirs, setTheirs] = useState<FullMemory>();
     const [edits, setEdits] = useState(unsaved);
@@ -99,6 +103,7 @@ export function EditMemory({ memory, unsaved = {}, onClose: close }: Props) {
             onSubmit={save}
             onClose={cancel}
         >
+            {page && <Maintained page={page} />}
             {theirs && (
                 <div key={theirs.version} class="notice stack" role="alert">
                     <strong>Someone else edited this memory first. Your changes are not saved yet.</strong>

@@ -2,6 +2,8 @@ import type { ComponentChildren } from "preact";
 import { useCallback, useState } from "preact/hooks";
 import { ApiError, memoryPath, PAGE_BUDGET, request, tool } from "../api/client.ts";
 import type { FullMemory, Link, Memory } from "../api/types.ts";
+import { pageOfSection } from "../documents/api.ts";
+import { SectionText } from "../documents/Section.tsx";
 import { hasOwnLabel, isOpenConflict, merge, titleOf, typeOf } from "../graph/model.ts";
 import { useMayWrite } from "../project/names.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
@@ -41,6 +43,8 @@ async function loadHistory(id: string) {
     );
     return {
         memory,
+        // Without its page, a section can still be read as a note.
+        page: await pageOfSection(memory).catch(() => undefined),
         aliases,
         related: memories,
         links: links.filter((link) => link.source_id === memory.id || link.target_id === memory.id),
@@ -64,15 +68,15 @@ export function MemoryInspector({ id, children, ...props }: Props & { children?:
     );
     return (
         <Await value={history}>
-            {({ tombstone, memory, aliases, related, links, versions, truncated }) =>
+            {({ tombstone, memory, page, aliases, related, links, versions, truncated }) =>
                 tombstone ? (
                     <Empty title="This memory was deleted">
                         By {tombstone.author && <Author id={tombstone.author} />} on {formatTime(tombstone.deleted_at)}.
                     </Empty>
                 ) : (
                     <>
-                        <Heading memory={memory} />
-                        <NoteText text={memory.content} />
+                        <Heading memory={memory} isSection={!!page} />
+                        {page ? <SectionText memory={memory} page={page} /> : <NoteText text={memory.content} />}
                         {memory.superseded_by && (
                             <p class="notice">
                                 Replaced by{" "}
@@ -120,7 +124,7 @@ export function MemoryInspector({ id, children, ...props }: Props & { children?:
     );
 }
 
-function Heading({ memory }: { memory: FullMemory }) {
+function Heading({ memory, isSection }: { memory: FullMemory; isSection: boolean }) {
     return (
         <>
             <span class="badges">
@@ -131,7 +135,7 @@ function Heading({ memory }: { memory: FullMemory }) {
                 </span>
                 <span class="project">{formatDate(memory.updated_at)}</span>
             </span>
-            {hasOwnLabel(memory) && <h2 class="text">{memory.label}</h2>}
+            {(isSection || hasOwnLabel(memory)) && <h2 class="text">{memory.label}</h2>}
         </>
     );
 }
