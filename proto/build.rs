@@ -73,6 +73,7 @@ fn main() -> io::Result<()> {
             "RemovePagesReply",
             "RemovePagesRequest",
             "Site.Project",
+            "ErasedDocument",
             "Site.SetTransit",
             "Writer",
         ] {

@@ -107,6 +107,14 @@ class Applications(unittest.TestCase):
         self.assertEqual(self.turns(), ["I'm allergic to peanuts.", "Noted."])
         self.assertNotRegex(self.ana.context(WHERE) + self.ana.context("allergic"), "Quince|peanuts")
 
+    def test_the_list_has_the_messages_that_a_context_quotes_on_request(self):
+        self.ana.record("I take sertraline every morning.", "Noted.", session_id=1)
+        self.assertEqual(self.ana.list(), [])
+        (entry,) = self.ana.list(with_turns=True)
+        self.assertEqual((entry["content"], entry["source"]), ("I take sertraline every morning.", "turn"))
+        self.ana.delete(entry["id"], with_turns=True)
+        self.assertNotIn("sertraline", self.ana.context("What do I take?"))
+
     def test_a_turn_works_like_a_memory(self):
         self.ana.record_messages(["Ich wohne in Köln.", "Mein Hund heißt Keks."], session_id=1)
         home, dog = self.turns("transcript_id")

@@ -24,19 +24,21 @@ export interface MiddlewareOptions extends DeadlineOptions {
 export function memoryMiddleware(client: Client, options: MiddlewareOptions): LanguageModelMiddleware {
     const scope = { sessionId: idOf(options.sessionId, "sessionId"), saidAt: timeOf(options.saidAt, "saidAt") };
     const { onError } = options;
-    // Each step of a call would wait for its own deadline, so after one failure the call's writes go on in the background.
-    let isDown = false;
+    // Each step of a call would wait for its own deadline. So after one failure, the call's writes go on in the background, and are
+    // reported at once as unconfirmed.
+    let failure: { error: unknown } | undefined;
     const noteFailure = (error: unknown) => {
-        isDown = true;
+        failure = { error };
         return onError?.(error);
     };
     const waitOnce = withDeadline({ ...options, onError: onError && noteFailure });
-    const wait: typeof waitOnce = (cancel, work) => {
-        if (!isDown) return waitOnce(cancel, work);
-        waitOnce(undefined, work).catch(() => undefined);
-        return Promise.resolve(undefined);
-    };
     const waitQuietly = withDeadline({ ...options, onError: () => undefined });
+    const wait: typeof waitOnce = async (cancel, work) => {
+        if (!failure) return waitOnce(cancel, work);
+        void waitQuietly(undefined, work);
+        await Promise.resolve(onError?.(failure.error));
+        return undefined;
+    };
     let recalled: { query: string; text?: string } | undefined;
 
     /** The steps of a tool loop get the same text, so that the provider's prompt cache holds. */
@@ -46,7 +48,7 @@ export function memoryMiddleware(client: Client, options: MiddlewareOptions): La
             .reverse()
             .join("\n");
         if (params.prompt.at(-1)?.role === "tool" && recalled?.query === query) return recalled.text;
-        isDown = false;
+        failure = undefined;
         const { tokenBudget } = options;
         const text = await wait(params.abortSignal, (signal) => client.context(query, { tokenBudget, signal }));
         recalled = { query, text };
@@ -72,7 +74,7 @@ export function memoryMiddleware(client: Client, options: MiddlewareOptions): La
         try {
             return { result: await callModel(), finish };
         } catch (error) {
-            if (!isDown) await waitQuietly(params.abortSignal, () => stored);
+            if (!failure) await waitQuietly(params.abortSignal, () => stored);
             throw error;
         }
     }

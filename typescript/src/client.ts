@@ -90,7 +90,9 @@ export class Client {
     }
 
     /** All memories, newest first. With `withTurns` and no filter, also the messages that `context` can quote. */
-    async list({ withTurns, ...options }: ListOptions & { withTurns?: boolean } = {}): Promise<Memory[]> {
+    list(options: ListOptions & { withTurns: boolean }): Promise<(Memory | MemoryHit)[]>;
+    list(options?: ListOptions): Promise<Memory[]>;
+    async list({ withTurns, ...options }: ListOptions & { withTurns?: boolean } = {}): Promise<(Memory | MemoryHit)[]> {
         const pages = await allPages((cursor) => this.listPage({ ...options, limit: PAGE_MAX, cursor }));
         const memories = pages.flatMap((page) => page.memories);
         const filters = [...Object.values(filtersOf(options)), namesOf(options.kinds, "kinds"), options.agentId];
@@ -98,10 +100,12 @@ export class Client {
         const path = withQuery("/api/context/turns", { project: this.project || undefined });
         const found = await this.#api(options).callIfServed<{ results: MemoryHit[]; omitted?: number }>(path);
         if (found?.omitted) {
-            console.warn(`waggle: up to ${found.omitted} older messages are not listed; they follow once newer ones are deleted`);
+            console.warn(
+                `waggle: up to ${found.omitted} older messages are not listed; they follow once newer ones are deleted`,
+            );
         }
         const all = [...memories, ...(found ?? fallback.unsupported("listing turns")).results.map(described)];
-        return all.sort((a, b) => Date.parse(b.said_at) - Date.parse(a.said_at));
+        return all.sort((a, b) => Date.parse(b.said_at ?? "") - Date.parse(a.said_at ?? ""));
     }
 
     async listPage(options: ListOptions & { limit?: number; cursor?: string } = {}): Promise<MemoryPage> {

@@ -56,6 +56,16 @@ await test("a deleted memory takes its turns along on request", async () => {
     assert.deepEqual(await turns(ana), ["I'm allergic to peanuts.", "Noted."]);
 });
 
+await test("the list has the messages that a context quotes, on request", async () => {
+    const ana = project().forUser("ana");
+    await ana.record("I take sertraline every morning.", "Noted.", session);
+    assert.deepEqual(await ana.list(), []);
+    const [entry, ...others] = await ana.list({ withTurns: true });
+    assert.deepEqual([entry?.content, entry?.source, others], ["I take sertraline every morning.", "turn", []]);
+    await ana.delete(entry?.id ?? "", { withTurns: true });
+    assert.doesNotMatch(await ana.context("What do I take?"), /sertraline/);
+});
+
 await test("a turn works like a memory", async () => {
     const ana = project().forUser("ana");
     await ana.recordMessages(["Ich wohne in Köln.", "Mein Hund heißt Keks."], session);

@@ -85,6 +85,17 @@ await test("a silent gateway ends at the deadline or on cancellation", async (t)
     assert.deepEqual(codes, ["deadline_exceeded", "deadline_exceeded"]);
 });
 
+await test("after one failure, no later step of the call waits for memory", async (t) => {
+    const url = await peer(t, () => undefined);
+    const { model } = await chat(t, [calling("look", "Wait.")], project({ url, key: "dummy", retries: 0 }));
+    const errors: unknown[] = [];
+    const options = { deadlineMs: 50, onError: (error: unknown) => errors.push(error) };
+    const result = await generateText({ model: model(options), prompt: ADDRESS, tools, stopWhen: isStepCount(3) });
+    assert.equal(result.text, "Done.");
+    // A step that had waited would report a deadline of its own.
+    assert.deepEqual([errors.length, new Set(errors).size], [3, 1]);
+});
+
 await test("only onError brings a default deadline", async (t) => {
     const url = await peer(t, () => undefined);
     const { model } = await chat(t, [], project({ url, key: "dummy", retries: 0, timeoutMs: 3500 }));
