@@ -138,3 +138,20 @@ async fn a_quoted_phrase_is_exact_and_an_empty_search_names_the_wider_one() -> R
     assert!(empty.contains("with the project .all"), "{empty}");
     office.dev.stop()
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_later_note_still_marks_a_documents_section() -> Result<()> {
+    let office = Office::start().await?;
+    let files = json!([{"path": "standup.md", "text": "# Standup\n\nThe standup is at 9:00.\n"}]);
+    let import = json!({"project": "support", "source": "wiki", "files": files});
+    office.ana.call("POST /api/sources/import", import).await?;
+    office.ben.store("support", "We moved the standup to 10:30.").await?;
+    waggle_tests::site::eventually(async || {
+        let found = search(&office.ben, "When is the standup?").await?;
+        let is_marked = |line: &str| line.contains("9:00") && line.contains("possibly outdated");
+        anyhow::ensure!(found.lines().any(is_marked), "{found}");
+        Ok(())
+    })
+    .await?;
+    office.dev.stop()
+}

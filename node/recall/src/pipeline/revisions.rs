@@ -64,9 +64,9 @@ fn judge(cx: &Context<'_>, new: &Statement, old: &Statement, names: Option<&BTre
         None => return None,
     };
     // "The Pro plan now costs 65" has the words of a change for the Team plan too. Whoever stores a note can say what it supersedes,
-    // so nothing is guessed between two notes.
+    // so nothing is guessed between two notes. A document's section is no note: its file often lags behind what people have noted.
     let revision = match revision {
-        Revision::Replaces if new.stored && old.stored => Revision::Precedes,
+        Revision::Replaces if new.stored && old.stored && !old.is_section => Revision::Precedes,
         other => other,
     };
     (!is_hypothetical(&new.text) && !is_about_sibling(&cx.request.query, old.terms(), &new.text)).then_some(revision)

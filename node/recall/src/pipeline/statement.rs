@@ -50,7 +50,7 @@ pub(super) struct Statement {
     pub(super) asserts: bool,
     /// Its memories have all ended.
     pub(super) retracted: bool,
-    is_section: bool,
+    pub(super) is_section: bool,
     speaker: Option<String>,
     metadata: CallerMetadata,
     /// The text is analysed at most once, and only if a comparison needs it.
