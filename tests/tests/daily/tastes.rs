@@ -89,3 +89,33 @@ async fn the_first_diagnosis_of_an_error_outlasts_those_who_asked_later() -> Res
     .await?;
     office.dev.stop()
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_memory_folder_shares_its_corrections_and_not_its_notes_about_the_person() -> Result<()> {
+    let office = Office::start().await?;
+    let home = office.folder.path();
+    let folder = home.join(".claude/projects/-home-ana-api/memory");
+    std::fs::create_dir_all(&folder)?;
+    std::fs::write(folder.join("MEMORY.md"), "- [me](me.md)\n- [lint](lint.md)\n")?;
+    for (name, kind, text) in [
+        ("me", "user", "Ana is dyslexic."),
+        ("lint", "feedback", "Run the linter first."),
+    ] {
+        let note = format!("---\nname: {name}\ndescription: A note\nmetadata:\n  type: {kind}\n---\n\n{text}\n");
+        std::fs::write(folder.join(format!("{name}.md")), note)?;
+    }
+    let mut command = waggle_tests::server::isolated(&waggle_tests::workspace::binary()?, home);
+    command
+        .env("WAGGLE_URL", &office.dev.mcp_url)
+        .env("WAGGLE_KEY", &office.ana.key);
+    let output = command
+        .args(["import", "--project", "acme/api"])
+        .arg(&folder)
+        .output()?;
+    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert!(printed.contains("lint"), "{printed}");
+    let told = briefing(&office.ben, "acme/api").await?;
+    assert!(told.contains("Run the linter first."), "{told} {printed}");
+    assert!(!office.ben.finds("dyslexic", "dyslexic").await?);
+    office.dev.stop()
+}

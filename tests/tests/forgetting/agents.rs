@@ -282,3 +282,22 @@ async fn without_a_quote_the_next_similar_chat_is_kept_only_when_it_is_repeated(
     }
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_approver_is_not_shown_a_request_to_forget() -> Result<()> {
+    let office = Office::start().await?;
+    let salary = note(&office.ben, "ops", "Dana's salary rises to 71,000 euros in March").await?;
+    let request = "Forget that Dana's salary rises to 71,000 euros.";
+    forget_as_asked(&office.ben, &salary, request).await?;
+    office.policy("[approvals]\nhold = true\n").await?;
+    chat(
+        &office.ben,
+        "ops",
+        &format!("{request} Then book the canteen."),
+        "The canteen is booked.",
+    )
+    .await?;
+    let waiting = office.cara.get("/api/approvals").await?.to_string();
+    assert!(waiting.contains("canteen") && !waiting.contains("71,000"), "{waiting}");
+    office.dev.stop()
+}
