@@ -24,7 +24,10 @@ use crate::operations::OPERATIONS;
 const SHRUNK_MAX: usize = 3;
 
 /// Operations that need so much beforehand that a short run of seeds may lack them.
-const RARE: [&str; 4] = [
+const RARE: [&str; 5] = [
+    "1 store by=Ana fact personal
+     2 edit by=Ana of=1a
+     3 move by=Ana in=shop of=2a",
     "1 store by=Ana in=shop fact shared
      2 restart
      3 wait
