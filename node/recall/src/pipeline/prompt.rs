@@ -148,6 +148,10 @@ pub(super) fn keep_close(cx: &Context<'_>, floor: f32, hits: &mut Vec<Hit>, outd
 /// An error is diagnosed once. Those who meet it later quote it word for word, but their conversations only say that it was mended. If
 /// such repetitions would fill all lines, this finds the close turn that precedes them.
 fn first_diagnosis(cx: &Context<'_>, hits: &[Hit], floor: f32) -> Option<Item> {
+    // Most prompts repeat nothing, and the scores show that without reading a turn.
+    if hits.iter().filter(|hit| closeness(cx, hit) >= REPETITION).count() < LINES_MAX {
+        return None;
+    }
     let mut repeating = BTreeSet::new();
     let mut earliest: Option<(Millis, String, Item)> = None;
     for hit in hits
