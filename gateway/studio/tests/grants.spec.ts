@@ -38,9 +38,12 @@ test("denying, signing out and ending the grant each leave the tab signed out", 
 
     await signInAtGateway(page, studio, api.key);
     await page.waitForLoadState("networkidle");
+    // The tab asks the gateway for a new grant, and must still say why after it has come back without one.
+    const back = page.waitForEvent("domcontentloaded");
     for (const { id } of await grantsOf(api)) await api.call("DELETE", `/api/me/grants/${id}`);
-    // A late request may have signed the tab out already, and taken the sidebar away.
-    await page.goto(`${api.url}/studio/#page=trash`);
+    // This fails if a late request has sent the tab on its way already.
+    await page.evaluate(() => (location.hash = "page=trash")).catch(() => undefined);
+    await back;
     await expect(page.getByRole("alert")).toContainText("expired or was revoked");
 });
 

@@ -12,6 +12,7 @@ import {
     noteSignedIn,
     signInUnasked,
     startSignIn,
+    takeReason,
     waitForClick,
 } from "./oidc.ts";
 import { Session } from "./session.ts";
@@ -83,7 +84,7 @@ export function SignIn<T>({ purpose, hint, identify, singleSignOn, children }: P
             session.current = next;
             const end = (why: string) => {
                 signOut(new Error(why));
-                if (next.isGrant) void signInUnasked();
+                if (next.isGrant) void signInUnasked(why);
             };
             try {
                 if (!/^[!-~]+$/.test(await next.token()))
@@ -105,6 +106,7 @@ export function SignIn<T>({ purpose, hint, identify, singleSignOn, children }: P
     );
 
     useEffect(() => {
+        const reason = takeReason();
         finishSignIn()
             .then(async (issued) => {
                 const stored = Session.restore();
@@ -113,7 +115,7 @@ export function SignIn<T>({ purpose, hint, identify, singleSignOn, children }: P
                     ? new Session(issued)
                     : (stored ?? (singleSignOn && (await Session.ofAnotherTab())));
                 if (next) await signIn(next);
-                else if (!mayLeave || !(await signInUnasked())) setState({});
+                else if (!mayLeave || !(await signInUnasked())) setState({ error: reason });
             })
             .catch((error: unknown) => setState({ error }));
     }, [signIn, singleSignOn, mayLeave]);

@@ -61,17 +61,26 @@ async function discover(provider: Provider) {
 const WAITS_KEY = "waggle-waits";
 /** Set from an attempt without a click until it works, so that a failure or the Back button ends at the form. */
 const TRIED_KEY = "waggle-tried";
+/** Why the tab was signed out. The form shows it after the trip to the gateway. */
+const REASON_KEY = "waggle-reason";
 
 export const waitForClick = () => localStorage.setItem(WAITS_KEY, "true");
 export const noteSignedIn = () => sessionStorage.removeItem(TRIED_KEY);
 
+export function takeReason(): Error | undefined {
+    const reason = sessionStorage.getItem(REASON_KEY);
+    sessionStorage.removeItem(REASON_KEY);
+    return reason ? new Error(reason) : undefined;
+}
+
 /** Leaves for the gateway, which sends a known browser straight back. Returns whether it does. */
-export async function signInUnasked(): Promise<boolean> {
+export async function signInUnasked(reason?: string): Promise<boolean> {
     if (localStorage.getItem(WAITS_KEY) ?? sessionStorage.getItem(TRIED_KEY)) return false;
     try {
         const provider = await findProvider();
         if (!provider || !isGateway(provider)) return false;
         sessionStorage.setItem(TRIED_KEY, "true");
+        if (reason) sessionStorage.setItem(REASON_KEY, reason);
         location.assign(await authorizationUrl(provider, "none"));
         return true;
     } catch {
