@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# usage: [BENCH_SIZES="1000 10000 100000 1000000"] [BENCH_DATA=DIRECTORY] scripts/bench-large.sh TEXT_FILE [year]
+# usage: [BENCH_SIZES="1000 10000 100000 1000000"] [BENCH_DATA=DIRECTORY] scripts/bench-large.sh TEXT_FILE [year | day]
 # BENCH_DATA keeps the filled tenants for later runs; a million memories take a quarter of an hour to fill.
 # With `year`, BENCH_BASELINE names the binary of an earlier release, which is measured in the same run.
+# With `day`, BENCH_EPISODES (500000) is the year's size, and each of BENCH_RATES is offered for BENCH_SECONDS (20).
 set -euo pipefail
 text=${1:?name a text to draw the memories from: make bench-large DATA=locomo10.json}
 bin=$("$(dirname "$0")/dist.sh" -p waggle-tests --features tools --bin waggle --bin waggle-bench)

@@ -17,6 +17,7 @@ fn main() -> Result<()> {
         None | Some("single") => single::main(),
         Some("calls") => calls::main(),
         Some("cluster") => cluster::main(),
+        Some("day") => large::year::day::main(),
         Some("failover") => failover::main(),
         Some("federation") => federation::main(),
         Some("year") => large::year::main(),
@@ -24,7 +25,7 @@ fn main() -> Result<()> {
         Some("replicas") => replicas::main(),
         Some("transcripts") => transcripts::main(),
         Some(other) => bail!(
-            "no benchmark '{other}'; use single, calls, cluster, failover, federation, large, replicas, transcripts or year"
+            "no benchmark '{other}'; use single, calls, cluster, day, failover, federation, large, replicas, transcripts or year"
         ),
     }
 }

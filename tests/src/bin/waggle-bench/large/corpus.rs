@@ -79,8 +79,16 @@ impl Corpus {
 
     /// Consecutive words of the text.
     pub(crate) fn query(&self, number: u64) -> String {
-        let start = Dice::new(!number).below((self.words.len() - QUERY_WORDS) as u64) as usize;
-        self.words[start..start + QUERY_WORDS].join(" ")
+        self.wordings(number, 1).remove(0)
+    }
+
+    /// Queries about one subject. Each shares two thirds of its words with the next.
+    pub(crate) fn wordings(&self, number: u64, count: usize) -> Vec<String> {
+        let step = QUERY_WORDS / 3;
+        let span = QUERY_WORDS + step * (count - 1);
+        let start = Dice::new(!number).below((self.words.len() - span) as u64) as usize;
+        let windows = self.words[start..start + span].windows(QUERY_WORDS).step_by(step);
+        windows.map(|words| words.join(" ")).collect()
     }
 }
 

@@ -1,5 +1,6 @@
 //! A year of fifty people's coding sessions in one tenant; `make bench-year` runs it. Texts and vectors are synthetic.
 
+pub(crate) mod day;
 mod measure;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,6 +52,7 @@ struct Subject {
     binary: PathBuf,
     data: PathBuf,
     episodes: u64,
+    people: u64,
     /// It is the earlier release that `BENCH_BASELINE` names.
     is_baseline: bool,
 }
@@ -64,6 +66,16 @@ impl Subject {
             self.data.display()
         );
         Ok(!is_filled)
+    }
+
+    async fn fill_once(&self, corpus: &Corpus) -> Result<()> {
+        if self.needs_filling()? {
+            let nodes = create(self, corpus).await?;
+            fill(&nodes, corpus, self.episodes / SESSION_EPISODES, self.people)?;
+            compress(self).await?;
+            std::fs::write(self.data.with_extension("filled"), "")?;
+        }
+        Ok(())
     }
 
     /// The copy has the original's ports, so the two cannot run at once.
@@ -107,6 +119,7 @@ pub(crate) async fn main() -> Result<()> {
             binary: binary.to_owned(),
             data: parent.join(format!("year-{episodes}{}", if is_baseline { "-baseline" } else { "" })),
             episodes,
+            people: PEOPLE,
             is_baseline,
         };
         let (own, other) = (
@@ -115,12 +128,7 @@ pub(crate) async fn main() -> Result<()> {
         );
         // An earlier release cannot open this one's data, so it writes the data for both.
         let first = other.as_ref().unwrap_or(&own);
-        if first.needs_filling()? {
-            let nodes = create(first, &corpus).await?;
-            fill(&nodes, &corpus, episodes / SESSION_EPISODES)?;
-            compress(first).await?;
-            std::fs::write(first.data.with_extension("filled"), "")?;
-        }
+        first.fill_once(&corpus).await?;
         if own.needs_filling()? {
             own.copy_from(&first.data)?;
             upgrade(&own, &corpus).await?;
@@ -244,7 +252,7 @@ async fn create(subject: &Subject, corpus: &Corpus) -> Result<Vec<PathBuf>> {
     nodes
 }
 
-fn fill(nodes: &[PathBuf], corpus: &Corpus, sessions: u64) -> Result<()> {
+fn fill(nodes: &[PathBuf], corpus: &Corpus, sessions: u64, people: u64) -> Result<()> {
     let offline = Offline::open_replicas(nodes)?;
     let apart = 365 * Millis::DAY / (YEAR_EPISODES / SESSION_EPISODES) as i64;
     for first in (0..sessions).step_by(100) {
@@ -265,7 +273,7 @@ fn fill(nodes: &[PathBuf], corpus: &Corpus, sessions: u64) -> Result<()> {
                 Offline::apply(
                     tables,
                     now,
-                    &format!("key:person{}", (number + number / PEOPLE) % PEOPLE),
+                    &format!("key:person{}", (number + number / people) % people),
                     write,
                 )
             })

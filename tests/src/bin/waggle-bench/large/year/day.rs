@@ -1,0 +1,162 @@
+//! A working day of 200 people, on three nodes and two gateways that hold their year; `make bench-day` runs it.
+//!
+//! One JSON line goes to standard output, the tables and the progress to standard error.
+
+mod load;
+mod staff;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+use waggle_tests::cluster::Cluster;
+use waggle_tests::machine::{cpu_seconds, load_average, resident_bytes, round};
+use waggle_tests::workspace;
+
+use self::load::{P99_MAX, Step};
+use self::staff::{Call, DAY, Staff};
+use super::{Corpus, INDEX_BYTES, QUIET_SECONDS, Subject, YEAR_EPISODES, settle};
+
+const PEOPLE: u64 = 200;
+/// The busiest hour of a day of eight has three times their mean.
+const PEAK_SHARE_PER_SECOND: f64 = 3.0 / (8.0 * 3_600.0);
+const CALLS: u32 = 100;
+const RATES: &str = "5 10 15 20 25 30 40 50 60 80 100 125 150 200 250 300 400 500";
+
+#[tokio::main]
+pub(crate) async fn main() -> Result<()> {
+    let text = std::env::args_os().nth(2).map(PathBuf::from);
+    let corpus = Corpus::read(&text.context("usage: waggle-bench day TEXT_FILE")?)?;
+    let episodes = number("BENCH_EPISODES", YEAR_EPISODES)?;
+    let seconds = number("BENCH_SECONDS", 20)?;
+    let rates = rates()?;
+    let folder = tempfile::tempdir()?;
+    let parent = std::env::var_os("BENCH_DATA").map_or(folder.path().to_owned(), PathBuf::from);
+    std::fs::create_dir_all(&parent)?;
+    let subject = Subject {
+        binary: workspace::binary()?,
+        data: parent.canonicalize()?.join(format!("day-{episodes}")),
+        episodes,
+        people: PEOPLE,
+        is_baseline: false,
+    };
+    subject.fill_once(&corpus).await?;
+
+    let cluster = subject.start(INDEX_BYTES).await?;
+    settle(&cluster, QUIET_SECONDS).await?;
+    let staff = Arc::new(Staff::new(&cluster, corpus, &subject).await?);
+    staff.load_indexes().await?;
+    settle(&cluster, 2).await?;
+    let costs = costs(&cluster, &staff).await?;
+    let mut steps = Vec::new();
+    for rate in rates {
+        let step = load::offer(&staff, rate, seconds).await?;
+        eprintln!(
+            "{rate:>4} calls a second: p50 {} ms, p99 {} ms",
+            step.p50_ms, step.p99_ms
+        );
+        let holds = step.holds();
+        steps.push(step);
+        if !holds {
+            break;
+        }
+    }
+    let mut figures = figures(&costs, &steps);
+    figures["episodes"] = json!(episodes);
+    figures["resident_mb"] = resident(&cluster)?;
+    figures["notes_read_back"] = json!(staff.check_notes().await?);
+    figures["load_average"] = json!(load_average());
+    println!("{figures}");
+    for (name, value) in figures.as_object().into_iter().flatten() {
+        if !["cpu_ms", "steps"].contains(&name.as_str()) {
+            eprintln!("{name:32}{value}");
+        }
+    }
+    cluster.stop()
+}
+
+fn number(name: &str, default: u64) -> Result<u64> {
+    let Ok(text) = std::env::var(name) else {
+        return Ok(default);
+    };
+    let number = text.parse().ok().filter(|number| *number > 0);
+    number.with_context(|| format!("{name} is a number above 0"))
+}
+
+fn rates() -> Result<Vec<u32>> {
+    let text = std::env::var("BENCH_RATES").unwrap_or_else(|_| RATES.to_owned());
+    let rates: Result<Vec<u32>, _> = text.split([' ', ',']).map(str::parse).collect();
+    let rates = rates.context("BENCH_RATES is a list of numbers")?;
+    ensure!(
+        rates.is_sorted() && !rates.contains(&0),
+        "BENCH_RATES rise from 1 or more"
+    );
+    Ok(rates)
+}
+
+/// The nodes, and then the gateways.
+fn servers(cluster: &Cluster) -> Result<Vec<u32>> {
+    let mut pids = Vec::new();
+    for id in 1..=3 {
+        pids.push(cluster.pid(id)?);
+    }
+    for pid in cluster.dev.ready["gateway_pids"].as_array().into_iter().flatten() {
+        pids.push(u32::try_from(pid.as_u64().context("a gateway's process")?)?);
+    }
+    Ok(pids)
+}
+
+fn cpu_of_all(cluster: &Cluster) -> Result<f64> {
+    servers(cluster)?.into_iter().map(cpu_seconds).sum()
+}
+
+fn resident(cluster: &Cluster) -> Result<Value> {
+    let mut megabytes = Vec::new();
+    for pid in servers(cluster)? {
+        megabytes.push(resident_bytes(pid)? / 1_000_000);
+    }
+    let (nodes, gateways) = megabytes.split_at(3);
+    Ok(json!({"nodes": nodes, "gateways": gateways}))
+}
+
+/// Milliseconds of all servers' CPU time for one call of each kind, with one client.
+async fn costs(cluster: &Cluster, staff: &Staff) -> Result<BTreeMap<Call, f64>> {
+    let mut kinds = Vec::from(DAY.map(|(call, _)| call));
+    kinds.extend([Call::ProjectSearch { wordings: 1 }, Call::TenantSearch { wordings: 1 }]);
+    let mut costs = BTreeMap::new();
+    for call in kinds {
+        let before = cpu_of_all(cluster)?;
+        for _ in 0..CALLS {
+            staff.make(call).await?;
+        }
+        if matches!(call, Call::Note | Call::Turn) {
+            // Vectors follow the reply.
+            settle(cluster, 1).await?;
+        }
+        let cost = (cpu_of_all(cluster)? - before) * 1_000.0 / f64::from(CALLS);
+        eprintln!("{:32}{cost:>8.1} ms of CPU time", call.name());
+        costs.insert(call, round(cost));
+    }
+    Ok(costs)
+}
+
+fn figures(costs: &BTreeMap<Call, f64>, steps: &[Step]) -> Value {
+    let mut calls_a_day = 0.0;
+    let mut cpu_seconds_a_day = 0.0;
+    for (call, count) in DAY {
+        calls_a_day += f64::from(count);
+        cpu_seconds_a_day += f64::from(count) * costs[&call] / 1_000.0;
+    }
+    let highest = steps.iter().rfind(|step| step.holds()).map_or(0, |step| step.rate);
+    let named = BTreeMap::from_iter(costs.iter().map(|(call, cost)| (call.name(), cost)));
+    json!({
+        "p99_max_ms": P99_MAX.as_millis(),
+        "highest_rate": highest,
+        "people_at_highest_rate": (f64::from(highest) / calls_a_day / PEAK_SHARE_PER_SECOND).floor(),
+        "cpu_seconds_per_person_and_day": round(cpu_seconds_a_day),
+        "cpu_ms": named,
+        "steps": steps,
+    })
+}
