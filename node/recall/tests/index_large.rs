@@ -1,7 +1,9 @@
 //! The approximate scan of a large index against the exact one.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
+use parking_lot::RwLock;
 use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::graph::memory::Vector;
 use waggle_recall::encoder::{self, DIMENSIONS};
@@ -86,6 +88,26 @@ fn the_shortlist_finds_the_exact_best_within_the_filter_whatever_the_history() {
             assert_eq!(top_ten(&index, topic, project, 1_000), exact, "{topic}, {project}");
             assert_eq!(top_ten(&compacted, topic, project, 1_000), exact, "{topic}, {project}");
         }
+    }
+}
+
+#[test]
+fn the_shortlist_of_many_segments_finds_the_exact_best_also_if_a_small_one_has_them_all() {
+    let mut segments = Vec::from_iter((0..40).map(|_| TenantIndex::new(MODEL, DIMENSIONS)));
+    for number in 0..DOCUMENTS {
+        // The last segment has nothing but the first topic.
+        let home = if number.is_multiple_of(TOPICS) { 39 } else { number % 39 };
+        segments[home as usize].upsert(&Document {
+            project_key: "large".to_owned(),
+            ..document(number)
+        });
+    }
+    let segments = segments.into_iter().map(|index| Arc::new(RwLock::new(index)));
+    let combined = TenantIndex::combining(MODEL, DIMENSIONS, segments.collect(), false);
+    for topic in (0..TOPICS).step_by(50) {
+        let exact = top_ten(&combined, topic, "large", usize::MAX);
+        assert_eq!(exact.len(), 10);
+        assert_eq!(top_ten(&combined, topic, "large", 1_000), exact, "{topic}");
     }
 }
 

@@ -4,7 +4,7 @@ use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::governance::permissions::Permissions;
 
 use super::columns::flag;
-use super::filter::{Compiled, keep};
+use super::filter::{Compiled, count, keep};
 use super::{Filter, TenantIndex};
 use crate::lexical::{bit, each_bit, idf};
 
@@ -46,6 +46,9 @@ impl<'a> Tally<'a> {
                 && columns.flags[slot] & flag::BY_TOOL == 0
                 && coding.contains(&columns.agent[slot])
         });
+        if count(&said) == 0 {
+            return None;
+        }
         let mut lengths = vec![0_u32; index.chains.len()];
         each_bit(&said).for_each(|slot| lengths[columns.chain[slot as usize] as usize] += 1);
         Some(Self {

@@ -262,6 +262,11 @@ impl Compiled {
 
     fn narrow(&self, index: &TenantIndex, bits: &mut [u64]) -> (usize, usize) {
         let columns = &index.columns;
+        // Most segments of a whole tenant have none of the wanted projects.
+        if self.projects.as_ref().is_some_and(|passes| !passes.contains(&true)) {
+            bits.fill(0);
+            return (0, 0);
+        }
         if self.namespaces.is_some() || self.permitted.is_some() {
             keep(bits, |slot| self.readable(columns, slot));
         }

@@ -4,8 +4,8 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use crate::lexical::bit;
-use crate::vectors::Query;
 use crate::vectors::stored::RowBuffer;
+use crate::vectors::{Query, Shortlist, Vectors};
 
 use super::centring::centre;
 use super::lanes::{self, Lane};
@@ -17,11 +17,8 @@ use super::{TenantIndex, each_bit};
 /// Rows that the sign scan hands to the exact comparison, of so many that pass the filter. Among 15,000 real vectors, 400 hold the
 /// nearest ten. The list grows with the square root from there.
 fn shortlist_length(passed: usize) -> f32 {
-    (400.0 * (passed as f32 / 15_000.0).sqrt()).clamp(400.0, 2_000.0)
+    (400.0 * (passed as f32 / 15_000.0).sqrt()).clamp(400.0, 4_000.0)
 }
-
-/// A segment gets the square root of its share of the scope, and at least this, because the nearest rows may all be in a small one.
-const SEGMENT_SHORTLIST_MIN: usize = 200;
 
 /// Which vectors are compared exactly.
 #[derive(Clone, Copy)]
@@ -80,7 +77,10 @@ pub(super) fn search(
     // By segment and slot. Comparing a row while it is in the buffer costs less than reading it from its file again.
     let cosines = RefCell::new(BTreeMap::new());
     let compared = compared(segments, query.tuning.exact_scan_max);
-    let passed: usize = segments.iter().map(|one| one.passed).sum();
+    let mut shortlists = match compared {
+        Compared::Shortlist => shortlists(segments, &prepared),
+        Compared::All | Compared::Passing => Vec::new(),
+    };
     let found = segments.iter_mut().enumerate().map(|(number, one)| {
         let (index, passes) = (one.index, &one.scratch.passes);
         let slots = match compared {
@@ -89,10 +89,7 @@ pub(super) fn search(
                 return index.scan(query, &prepared, centred.offset, one.scratch);
             }
             Compared::All | Compared::Passing => each_bit(passes).collect(),
-            Compared::Shortlist => {
-                let count = shortlist_length(passed) * (one.passed as f32 / passed as f32).sqrt();
-                index.shortlist(&prepared, (count as usize).max(SEGMENT_SHORTLIST_MIN), passes)
-            }
+            Compared::Shortlist => std::mem::take(&mut shortlists[number]),
         };
         index.nearest_of(query, &slots, one.scratch, |slot| {
             if matches!(compared, Compared::Shortlist) && !index.stored.is_empty() {
@@ -131,6 +128,28 @@ pub(super) fn search(
     pools.collect()
 }
 
+/// The slots of each segment that are worth comparing. The segments share one list of whole texts and one of passages, because the
+/// nearest rows may all be in any one of them.
+fn shortlists(segments: &[Segment<'_>], prepared: &Query) -> Vec<Vec<u32>> {
+    let passed: usize = segments.iter().map(|one| one.passed).sum();
+    let mut slots = vec![Vec::new(); segments.len()];
+    let tables: [fn(&TenantIndex) -> &Vectors; 2] = [|index| &index.vectors, |index| &index.passages];
+    for table_of in tables {
+        let mut near = Shortlist::new(shortlist_length(passed) as usize);
+        for (number, one) in segments.iter().enumerate().filter(|(_, one)| one.passed > 0) {
+            table_of(one.index).offer(prepared, number, &mut near, |slot| bit(&one.scratch.passes, slot));
+        }
+        for (number, rows) in near.finish(segments.len()).into_iter().enumerate() {
+            slots[number].extend(table_of(segments[number].index).slots_of(rows));
+        }
+    }
+    for own in &mut slots {
+        own.sort_unstable();
+        own.dedup();
+    }
+    slots
+}
+
 fn compared(segments: &[Segment<'_>], exact_max: usize) -> Compared {
     let is_within = |count: &dyn Fn(&Segment<'_>) -> usize| segments.iter().map(count).sum::<usize>() <= exact_max;
     let passing_rows = |one: &Segment<'_>| {
@@ -159,16 +178,6 @@ impl TenantIndex {
         } else {
             whole.max(part)
         }
-    }
-
-    /// The slots worth comparing.
-    fn shortlist(&self, prepared: &Query, count: usize, passes: &[u64]) -> Vec<u32> {
-        let wanted = |slot| bit(passes, slot);
-        let mut slots = self.vectors.shortlist(prepared, count, wanted);
-        slots.extend(self.passages.shortlist(prepared, count, wanted));
-        slots.sort_unstable();
-        slots.dedup();
-        slots
     }
 
     /// Compares every vector that passes the filter.

@@ -135,11 +135,17 @@ pub(super) fn for_search(cx: &Context<'_>, entries: &[Entry], hits: &[MemoryId])
 
 /// Stretches of other conversations on the same subject, latest first. An earlier one may have the rule that the match amends.
 fn amendments(cx: &Context<'_>, own: &Stretch) -> Vec<Stretch> {
-    let filter = Filter {
+    let mut filter = Filter {
         items: Items::Turns,
         period: None,
         ..cx.filter.clone()
     };
+    // Only the match's own project amends it, so a search of the whole tenant need not rank the conversations of all others.
+    if filter.projects.is_none() {
+        let key = own.turn.scope.project_key();
+        filter.tenant_wide = key.is_empty();
+        filter.projects = Some(vec![key]);
+    }
     let terms = own.subject.leading(SOUGHT_TERMS);
     let (hits, _) = cx
         .source

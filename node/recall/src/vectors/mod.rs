@@ -7,6 +7,7 @@ pub(crate) mod stored;
 
 pub(crate) use dot::Query;
 use dot::{LINE, Line};
+pub(crate) use signs::Shortlist;
 use signs::Signs;
 
 /// Rows of a block. A block is what the kernel is called for: small enough for the first-level cache's neighbours.
@@ -224,13 +225,17 @@ impl Vectors {
         }
     }
 
-    /// The owners that `wanted` names of the rows that are probably the nearest, at least `count`.
-    pub(crate) fn shortlist(&self, query: &Query, count: usize, wanted: impl Fn(u32) -> bool) -> Vec<u32> {
+    /// Offers the rows whose owner `wanted` names to a shortlist, by their sign bits.
+    pub(crate) fn offer(&self, query: &Query, segment: usize, near: &mut Shortlist, wanted: impl Fn(u32) -> bool) {
         let is_wanted = |row: u32| {
             let owner = self.owners.get(row as usize);
             owner.is_some_and(|owner| *owner != NO_ROW && wanted(*owner))
         };
-        let rows = self.signs.nearest(&query.signs, count, is_wanted);
+        self.signs.offer(&query.signs, segment, near, is_wanted);
+    }
+
+    /// The owners of rows that are about to be compared.
+    pub(crate) fn slots_of(&self, rows: Vec<u32>) -> Vec<u32> {
         self.prefetch(&rows);
         rows.into_iter().map(|row| self.owners[row as usize]).collect()
     }

@@ -79,10 +79,14 @@ impl Signs {
         self.words.shrink_to(self.words.len() + self.words.len() / 16);
     }
 
-    /// The `count` nearest wanted rows, ascending. Rows that tie with the last are all included, so the result does not
-    /// depend on the order of rows. `wanted` is also asked about the padding after the last row.
-    pub(super) fn nearest(&self, query: &[QueryWord], count: usize, wanted: impl Fn(u32) -> bool) -> Vec<u32> {
-        let mut near = Smallest::new(count);
+    /// Offers the wanted rows to `near`, as those of one segment. `wanted` is also asked about the padding after the last row.
+    pub(super) fn offer(
+        &self,
+        query: &[QueryWord],
+        segment: usize,
+        near: &mut Shortlist,
+        wanted: impl Fn(u32) -> bool,
+    ) {
         let path = best_path();
         let mut distances = [[0; GROUP]; GROUPS_PER_CALL];
         let mut row = 0;
@@ -91,14 +95,11 @@ impl Signs {
             fill_distances(path, words, query, distances);
             for distance in distances.as_flattened() {
                 if *distance <= near.bar && wanted(row) {
-                    near.offer(*distance, row);
+                    near.offer(*distance, (segment, row));
                 }
                 row += 1;
             }
         }
-        let mut rows: Vec<u32> = near.finish().collect();
-        rows.sort_unstable();
-        rows
     }
 
     pub(super) fn resident_bytes(&self) -> usize {
@@ -148,17 +149,19 @@ fn count_differences(words: &[Lanes], query: &[QueryWord], distances: &mut [[u32
     }
 }
 
-/// Keeps the rows with the `count` smallest keys, and all that tie with the last.
-struct Smallest {
+/// Keeps the `count` rows with the smallest keys. All that tie with the last stay too, so that the result depends neither on the order
+/// of rows nor on their division into segments.
+pub(crate) struct Shortlist {
     count: usize,
-    kept: Vec<(u32, u32)>,
+    /// Each key with its segment and row.
+    kept: Vec<(u32, (usize, u32))>,
     /// No larger key can be among the result.
     bar: u32,
     cut_at: usize,
 }
 
-impl Smallest {
-    fn new(count: usize) -> Self {
+impl Shortlist {
+    pub(crate) fn new(count: usize) -> Self {
         let count = count.max(1);
         Self {
             count,
@@ -168,7 +171,7 @@ impl Smallest {
         }
     }
 
-    fn offer(&mut self, key: u32, row: u32) {
+    fn offer(&mut self, key: u32, row: (usize, u32)) {
         if key <= self.bar {
             self.kept.push((key, row));
             if self.kept.len() >= self.cut_at {
@@ -189,9 +192,15 @@ impl Smallest {
         }
     }
 
-    fn finish(mut self) -> impl Iterator<Item = u32> {
+    /// The rows of each of so many segments, ascending.
+    pub(crate) fn finish(mut self, segments: usize) -> Vec<Vec<u32>> {
         self.cut();
-        self.kept.into_iter().map(|(_, row)| row)
+        self.kept.sort_unstable_by_key(|(_, row)| *row);
+        let mut rows = vec![Vec::new(); segments];
+        for (_, (segment, row)) in self.kept {
+            rows[segment].push(row);
+        }
+        rows
     }
 }
 
@@ -216,11 +225,9 @@ mod tests {
     #[test]
     fn ties_with_the_last_row_are_kept_in_any_order() {
         for keys in [[5, 3, 3, 9, 1, 3, 7], [3, 3, 3, 1, 9, 7, 5]] {
-            let mut smallest = Smallest::new(2);
-            keys.into_iter().for_each(|key| smallest.offer(key, key));
-            let mut kept: Vec<u32> = smallest.finish().collect();
-            kept.sort_unstable();
-            assert_eq!(kept, [1, 3, 3, 3]);
+            let mut shortlist = Shortlist::new(2);
+            keys.into_iter().for_each(|key| shortlist.offer(key, (0, key)));
+            assert_eq!(shortlist.finish(1), [[1, 3, 3, 3]]);
         }
     }
 }
