@@ -32,7 +32,11 @@ pub(super) async fn find(
     if !asks_for_work || named.is_empty() || named.len() > NAME_TERMS_MAX || !request.kinds.is_empty() {
         return Ok(None);
     }
+    // "Did the sync work?" names no person, and listing a large tenant's conversations would take longer than the search.
+    let terms = Vec::from_iter(named.iter().cloned());
+    let is_no_person = names_nobody(cx, terms.clone()).await;
     let listing = wire::ListScopesRequest {
+        agent_terms: if is_no_person { terms } else { Vec::new() },
         project: request.scope.clone().unwrap_or_default().project,
         said_from: read.period_from,
         said_to: read.period_to,
@@ -44,6 +48,9 @@ pub(super) async fn find(
         .into_iter()
         .map(|agent| agent.name)
         .find(|name| word_terms(name) == named);
+    if is_no_person && agent.is_none() {
+        return Ok(None);
+    }
     let mut notes = notes(cx, request, &named, agent.clone()).await?;
     notes.retain(|note| {
         (read.period_from.unwrap_or(i64::MIN)..read.period_to.unwrap_or(i64::MAX)).contains(&said_at(note))
@@ -107,6 +114,17 @@ pub(super) async fn find(
         });
     }
     Ok(Some(listed).filter(|listed| !listed.turns.is_empty() || !listed.nodes.is_empty()))
+}
+
+/// False if the meta shard does not say so in time.
+async fn names_nobody(cx: &Context<'_>, name_terms: Vec<String>) -> bool {
+    let request = wire::PeopleRequest {
+        tenant: cx.caller.tenant.to_string(),
+        name_terms,
+        ..Default::default()
+    };
+    let reply = tokio::time::timeout(LOOKUP_TIME_MAX, cx.send_meta(request)).await;
+    matches!(reply, Ok(Ok(reply)) if reply.names_nobody)
 }
 
 /// What an agent of that name has stored on purpose, or else the people of that name.

@@ -4,6 +4,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use tokio::process::Command;
 use waggle_config::runtime::clock::OFFSET_VARIABLE;
+use waggle_tests::company::Caller;
 use waggle_tests::mcp::Client;
 use waggle_tests::operator::Operator;
 use waggle_tests::server::Dev;
@@ -249,5 +250,31 @@ async fn ageing_and_a_fast_clock_at_one_site_cost_the_other_nothing() -> Result<
         .await?;
     a.holds("ferry", false).await?;
     a.holds("Minutes", true).await?;
+    one.stop().and(two.stop())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_question_about_work_finds_somebody_who_is_only_known_at_a_peer() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let ([a, b], [one, two]) = pair(folder.path()).await?;
+    a.run("share b * --turns").await?;
+    b.run("share a * --turns").await?;
+    let kei = Caller::operator(&one)?.issue("Kei", json!({})).await?;
+    assert_eq!(kei.say("p", "fair", "Rebuild the spring catalogue").await?.0, 200);
+    let agent = b.agent.at("/mcp/agent")?;
+    let is_listed = async |query: &str| {
+        let found = agent.call("query_graph", json!({"query": query})).await?.ok()?;
+        anyhow::Ok(found.text.contains("conversations by their titles"))
+    };
+    eventually(async || {
+        ensure!(
+            is_listed("What did Kei work on?").await?,
+            "Kei's conversation is not listed"
+        );
+        Ok(())
+    })
+    .await?;
+    assert!(is_listed("What did codex work on?").await?);
+    assert!(!is_listed("Did the catalogue work?").await?);
     one.stop().and(two.stop())
 }

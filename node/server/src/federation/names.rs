@@ -54,6 +54,21 @@ pub(crate) fn of_peer(tables: &dyn ReadTables, tenant: &TenantId, author: &Princ
     by(site_of(author)?).or_else(|| typed::sites(tables).peers.iter().find_map(|peer| by(&peer.name)))
 }
 
+/// The names of all other sites' authors, as they are shown.
+pub(crate) fn all_shown(tables: &dyn ReadTables, tenant: &TenantId) -> Vec<String> {
+    let mut shown = Vec::new();
+    for (peer_and_author, name) in stored(tables, &format!("{tenant} ")) {
+        if let Some((_, author)) = peer_and_author.split_once(' ') {
+            shown.extend(with_site(&name, &Principal(author.to_owned())));
+        }
+    }
+    shown
+}
+
+pub(crate) fn with_site(name: &str, author: &Principal) -> Option<String> {
+    Some(format!("{name} at {}", site_of(author)?))
+}
+
 fn sent_by(tables: &dyn ReadTables, tenant: &TenantId, peer: &str, author: &Principal) -> Option<String> {
     match tables.get(&row_key(&format!("{tenant} {peer} {author}")))? {
         Row::SignIn(record) => Some(record.value),

@@ -11,6 +11,7 @@ use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::graph::transcript::{Project, Session};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::extract::secrets::find_secrets;
+use waggle_language::text::word_terms;
 use waggle_proto::wire::{AgentInfo, ListScopesReply, ListScopesRequest, ProjectInfo, SessionInfo};
 use waggle_recall::episode::title_of;
 use waggle_store::{Fault, Lookups};
@@ -165,13 +166,17 @@ fn listed(
             ..ListScopesReply::default()
         });
     }
+    let mut agents = rows.agents(NAMES_LOOKED_AT_MAX);
+    let wanted = BTreeSet::from_iter(request.agent_terms.iter().cloned());
+    if !wanted.is_empty() && agents.iter().all(|agent| word_terms(&agent.name) != wanted) {
+        return Ok(ListScopesReply::default());
+    }
     projects.sort_by_key(|project| Reverse(project.last_used_at));
     let Sessions {
         wanted: mut sessions,
         agents: here,
         is_cut,
     } = Sessions::read(rows, lookups, chosen, request)?;
-    let mut agents = rows.agents(NAMES_LOOKED_AT_MAX);
     if chosen.is_some() || rows.permissions().is_some() {
         agents.retain(|agent| here.contains(&name_key(&agent.name)));
     }

@@ -9,12 +9,12 @@ use waggle_domain::base::scope::name_key;
 use waggle_domain::cluster::meta::{ApiKey, ShardId};
 use waggle_domain::cluster::people::{ChangePeople, KeyOwner, PeopleChange, Person, PersonKind};
 use waggle_domain::cluster::sign_in::SignInRecord;
-use waggle_domain::federation::site_of;
 use waggle_domain::governance::members::Member;
 use waggle_domain::governance::projects::PolicyView;
 use waggle_domain::query::people::People;
 use waggle_domain::state::command::Command;
 use waggle_domain::state::tables::{Key, ReadTables, ShardKey, typed};
+use waggle_language::text::word_terms;
 use waggle_proto::log::decode_people;
 use waggle_proto::wire::{self, KeyInfo, PeopleReply, PeopleRequest, PersonInfo, person_info};
 
@@ -30,13 +30,14 @@ const NAMES_COMPARED_MAX: usize = 10_000;
 
 pub(super) async fn handle(calls: &MetaCalls, request: PeopleRequest) -> Result<PeopleReply, CallError> {
     let (engine, tenant) = (&calls.engine, tenant_of(&request.tenant)?);
+    let only_identifies = !request.authors.is_empty() || request.sharing || !request.name_terms.is_empty();
     if !request.change.is_empty() {
         let change = decode_people(&request.change)
             .ok()
             .filter(|change| change.tenant == tenant);
         let change = change.ok_or_else(|| CallError::invalid("change", "is malformed"))?;
         Box::pin(apply(calls, &request.principal, change)).await?;
-    } else if (request.authors.is_empty() && !request.sharing) || engine.shard(ShardId::META)?.status().is_led {
+    } else if !only_identifies || engine.shard(ShardId::META)?.status().is_led {
         // Without a leader nobody can be removed, so a replica may say who is who.
         calls.linearize().await?;
         let format = engine.placement.load().format;
@@ -51,6 +52,7 @@ pub(super) async fn handle(calls: &MetaCalls, request: PeopleRequest) -> Result<
                 Vec::from_iter(asked.filter_map(|author| Some((author.clone(), at_peer(tables, &tenant, author)?))));
             let mut reply = PeopleReply {
                 sharing: request.sharing.then(|| sharing(tables, &tenant, &request)),
+                names_nobody: !request.name_terms.is_empty() && names_nobody(tables, &tenant, &request.name_terms),
                 ..read(People::new(tables, &tenant), request)
             };
             reply.owners.extend(of_peers);
@@ -112,7 +114,7 @@ fn read(people: People<'_>, request: PeopleRequest) -> PeopleReply {
         .chain(named.map(|person| info(people, person, usize::MAX)))
         .collect(),
         owners: request.authors.into_iter().filter_map(owner).collect(),
-        sharing: None,
+        ..PeopleReply::default()
     }
 }
 
@@ -174,11 +176,22 @@ fn projects(view: &PolicyView, request: &PeopleRequest) -> wire::Sharing {
 }
 
 /// The name always ends in the site, so that it cannot pass as a local person's.
+fn names_nobody(tables: &dyn ReadTables, tenant: &TenantId, terms: &[String]) -> bool {
+    let people = People::new(tables, tenant).after("", NAMES_COMPARED_MAX);
+    if people.len() == NAMES_COMPARED_MAX {
+        return false;
+    }
+    let mut names = crate::federation::names::all_shown(tables, tenant);
+    names.extend(people.into_iter().map(|person| person.name));
+    let terms = BTreeSet::from_iter(terms.iter().cloned());
+    !names.iter().any(|name| terms.is_subset(&word_terms(name)))
+}
+
 fn at_peer(tables: &dyn ReadTables, tenant: &TenantId, author: &str) -> Option<PersonInfo> {
     let author = Principal(author.to_owned());
     let name = crate::federation::names::of_peer(tables, tenant, &author)?;
     Some(PersonInfo {
-        name: format!("{name} at {}", site_of(&author)?),
+        name: crate::federation::names::with_site(&name, &author)?,
         id: author.0,
         ..PersonInfo::default()
     })
