@@ -8,7 +8,7 @@ use crate::history::applies_if;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Exclusion {
-    /// A site that never had a section imports it after the other site has erased it.
+    /// A site that never had a section imports it after the other site has erased or deleted it.
     ErasureUnknownAtSite,
     /// Text is erased after its section has left the trash, and its file is still there.
     SectionLeftTrash,
@@ -18,6 +18,8 @@ pub(crate) enum Exclusion {
     FileOverrulesDeletion,
     /// A restart or an erasure comes between a deletion or private note, and the recording of the exchange that asked for it.
     QuoteLost,
+    /// A service deletes with one key, and records the exchange that asked for it with another.
+    ServiceChangesKey,
     /// Two projects that were joined are cleared with one call.
     JoinedProjectCleared,
 }

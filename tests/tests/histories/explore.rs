@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use waggle_chaos::dice::Dice;
 
 use crate::history::{History, Outcome};
@@ -265,7 +265,10 @@ pub(crate) fn explore(seed: u64) -> Result<Run> {
         let Some(step) = choose(&mut dice, &run.history, &operations, busiest, number) else {
             continue;
         };
-        if run.take(step)? {
+        if run
+            .take(step)
+            .with_context(|| format!("after these steps:\n{}", run.log))?
+        {
             number += 1;
             let who = callers[dice.index(callers.len())];
             run.read(who, &READERS[0])?;

@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 use std::env;
 use std::ops::RangeInclusive;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 
 use crate::operations::OPERATIONS;
 
@@ -71,7 +71,14 @@ fn run(seeds: RangeInclusive<u64>) -> Result<()> {
         }
     }
     for seed in seeds {
-        let run = explore::explore(seed).with_context(|| format!("seed {seed}"))?;
+        let run = match explore::explore(seed) {
+            Ok(run) => run,
+            Err(error) => {
+                failed += 1;
+                println!("seed {seed} FAILED: {error:#}");
+                continue;
+            }
+        };
         let sites = run.sites();
         unused.retain(|name| !run.done.contains_key(name));
         let digest = ring::digest::digest(&ring::digest::SHA256, run.log.as_bytes());

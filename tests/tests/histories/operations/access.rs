@@ -104,7 +104,10 @@ pub(super) fn restrict(history: &mut History, step: &Step) -> Result<()> {
 }
 
 fn change_members(history: &mut History, scope: &'static str, option: &str, rule: Rule) -> Result<()> {
-    run(history, "members", scope, option)?;
+    let is_unknown =
+        scope == REPOSITORY && !history.model.rules.contains_key(REPOSITORY) && !history.model.is_used(REPOSITORY);
+    let changed = run(history, "members", scope, option);
+    may_be_refused(changed, is_unknown, "the repository is neither listed nor in use")?;
     if scope == REPOSITORY {
         copy_pattern(history);
     }
@@ -134,9 +137,7 @@ pub(super) fn inherit(history: &mut History, _: &Step) -> Result<()> {
         rule.access = pattern.access;
     }
     rule.members.extend(pattern.members);
-    let is_known = history.model.rules.contains_key(REPOSITORY) || history.model.is_used(REPOSITORY);
-    let changed = change_members(history, REPOSITORY, "--inherit", rule);
-    may_be_refused(changed, !is_known, "the repository is neither listed nor in use")?;
+    change_members(history, REPOSITORY, "--inherit", rule)?;
     history.model.inherits = true;
     Ok(())
 }

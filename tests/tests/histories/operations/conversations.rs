@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::{notes, removal};
 use crate::history::{DoesNotApply, History, applies_if};
-use crate::model::{CROSSING, Fate, Form, Mark, Statement};
+use crate::model::{CROSSING, Fate, Form, Mark, SERVICE, Statement};
 use crate::step::Step;
 
 /// How a request to forget begins if it does not repeat the note.
@@ -154,6 +154,11 @@ pub(super) fn awaits_request(history: &History) -> bool {
     history.model.statements.iter().any(is_request)
 }
 
+/// Whether the service is in a conversation. The server compares its exchange only with what the same key has asked for.
+pub(super) fn is_service_talking(history: &History) -> bool {
+    history.conversations.values().any(|one| one.step.who == SERVICE)
+}
+
 pub(super) fn talk(history: &mut History, step: &Step) -> Result<()> {
     let mut conversation = Conversation::begin(history, step)?;
     conversation.add_task(history);
@@ -237,6 +242,15 @@ pub(super) fn forget(history: &mut History, step: &Step) -> Result<()> {
     let writable = history.model.clone();
     let repeats = |one: &Statement| one.text.contains(&note.text) && writable.writes(step.who, one.home);
     history.model.add_mark(|one| is_own(one) && repeats(one), &hidden);
+    let is_alike = |one: &Statement| match step.has("verbatim") {
+        true => one.key == note.key && one.word != note.word,
+        false => one.text.starts_with(REWORDED),
+    };
+    let alike = writable.statements.iter().filter(|one| is_own(one) && is_alike(one));
+    let topics = Vec::from_iter(alike.map(|one| (&one.item, &one.key)));
+    let why = "a quote may be inexact, so it also finds an earlier request that differs in a word or two";
+    let is_taken = |one: &Statement| topics.contains(&(&one.item, &one.key));
+    history.model.mark(is_taken, Fate::Hidden, Some(why));
     let mut marks = vec![hidden];
     if note.was_private {
         let why = "the words of a private note may stay hidden after an undo";

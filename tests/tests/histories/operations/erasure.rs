@@ -66,6 +66,13 @@ pub(super) fn by_memory(history: &mut History, step: &Step) -> Result<()> {
     let note = history.target(step)?;
     let selector = json!({"memory_id": history.id_of(ADMIN, &note)?});
     erase(history, &selector, |one| one.item == note.item)?;
+    let is_in_trash = |one: &Statement| one.has(Fate::Deleted) || one.has(Fate::Cleared);
+    let is_earlier = |one: &Statement| one.form == Form::Section && one.item == note.item && one.name != note.name;
+    let why = "a file's later text may have become another memory while its section was in the trash";
+    history.model.change(
+        |one| is_earlier(one) && is_in_trash(one),
+        |one| one.doubt_marks(&[Fate::Erased], why),
+    );
     // An exchange that says the note's words can be its evidence.
     let model = &mut history.model;
     let words = Vec::from_iter(model.of_item(&note.item).into_iter().map(|one| one.word));

@@ -111,6 +111,12 @@ pub(super) fn relocate(history: &mut History, step: &Step) -> Result<()> {
         &route,
         &json!({"project": history.name_of(step.who, step.project)}),
     );
+    let has_moved_unseen = history.outage.is_some() && note.name.contains('.');
+    let moved = may_be_refused(
+        moved,
+        has_moved_unseen,
+        "this site may not have heard of the earlier move",
+    );
     history.permitted(step.who, note.home, history.permitted(step.who, step.project, moved))?;
 
     let model = &mut history.model;

@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 
 use super::{access, conversations};
 use crate::history::{History, applies_if, may_be_refused};
-use crate::model::{ADMIN, Access, CROSSING, REPOSITORY};
+use crate::model::{ADMIN, Access, CROSSING, Fate, Form, REPOSITORY, Statement};
 use crate::step::Step;
 
 /// A second rename returns to the first name.
@@ -45,10 +45,25 @@ pub(super) fn join(history: &mut History, _: &Step) -> Result<()> {
     });
     let has_rule = history.masked.is_some_and(|home| CROSSING.contains(&home));
     let joined = history.command(ADMIN, &format!("project rename {kept} {taken}"));
+    let was_renamed = history.renamed.contains_key(taken);
+    let joined = may_be_refused(
+        joined,
+        was_renamed,
+        "the new name is one of several names of another project",
+    );
     let differ = readers[0] != readers[1] || has_rule;
     may_be_refused(joined, differ, "the two projects have different readers or rules")?;
     ensure!(!differ, "projects with different readers or rules were joined");
     let model = &mut history.model;
+    let told = Vec::from_iter(model.statements.iter().filter(|one| one.form == Form::Said).cloned());
+    let is_told_in_other_half = |one: &Statement| {
+        let tells = |said: &Statement| said.word == one.word && said.home != one.home && CROSSING.contains(&said.home);
+        one.form != Form::Said && told.iter().any(tells)
+    };
+    let why = "the other half may have extracted its own note from an exchange that told of this one";
+    model.change(is_told_in_other_half, |one| {
+        one.doubt_marks(&[Fate::Reworded, Fate::Ended, Fate::Deleted, Fate::Cleared], why);
+    });
     let [mut rule, other] = CROSSING.map(|home| model.rule(home));
     rule.access = rule.access.max(other.access);
     rule.members.extend(other.members);

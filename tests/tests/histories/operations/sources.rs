@@ -125,7 +125,7 @@ fn is_made_in(steps: &Range<u32>, statement: &Statement) -> bool {
     statement.steps.first().is_some_and(|first| steps.contains(first))
 }
 
-/// Whether the importer's site lacks the marks of an erased section of the folder. Marks reach only the sites that had the section.
+/// Whether the importer's site lacks the marks of an erased or deleted section. Marks reach only the sites that had the section.
 /// The other site gets its ID once the link is back, which covers the first path and text.
 fn misses_erasure(history: &History, step: &Step, folder: &Folder) -> bool {
     for section in &folder.0 {
@@ -137,8 +137,10 @@ fn misses_erasure(history: &History, step: &Step, folder: &Folder) -> bool {
         });
         for steps in history.outages.iter().filter(|steps| is_made_in(steps, one)) {
             let is_erasure = |mark: &Mark| mark.fate == Fate::Erased && steps.contains(&mark.step);
+            let is_deletion = |mark: &Mark| mark.fate == Fate::Deleted && steps.contains(&mark.step);
             let has_its_id = is_unchanged && steps.end != u32::MAX;
-            if one.marks.iter().any(is_erasure) && site_of(one.author) != site_of(step.who) && !has_its_id {
+            let is_unknown = (one.marks.iter().any(is_erasure) && !has_its_id) || one.marks.iter().any(is_deletion);
+            if is_unknown && site_of(one.author) != site_of(step.who) {
                 return true;
             }
         }
@@ -347,10 +349,16 @@ pub(super) fn remove_source(history: &mut History, step: &Step) -> Result<()> {
         stored.is_some_and(|one| one.marks.is_empty())
     };
     let removed = history.command(step.who, &command);
+    let is_closed = history.model.closed.contains(statement.home);
     let removed = may_be_refused(
         removed,
-        !folder.0.iter().any(is_stored),
-        "the source may have no section left",
+        is_closed,
+        "a project that is off the list has no source to write to",
+    );
+    let removed = may_be_refused(
+        removed,
+        !folder.0.iter().any(is_stored) || history.outage.is_some(),
+        "the source may have no section left, or none that has reached this site",
     );
     history.permitted(step.who, statement.home, removed)?;
     for section in &folder.0 {

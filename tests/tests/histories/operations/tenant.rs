@@ -36,10 +36,9 @@ pub(super) fn export(history: &mut History, step: &Step) -> Result<()> {
 pub(super) fn import_export(history: &mut History, _: &Step) -> Result<()> {
     let (who, file) = history.export.as_ref().context(DoesNotApply)?;
     let model = &history.model;
-    let may_lack_rights = model
-        .statements
-        .iter()
-        .any(|one| !is_personal(one.home) && !model.adds_text(who, one.home));
+    let is_confined = *who == SERVICE && model.confined_to.is_some();
+    let is_closed = |one: &Statement| !is_personal(one.home) && !model.adds_text(who, one.home);
+    let may_lack_rights = is_confined || model.statements.iter().any(is_closed);
     may_be_refused(
         import(history, who, file),
         may_lack_rights,

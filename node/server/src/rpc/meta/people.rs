@@ -175,7 +175,6 @@ fn projects(view: &PolicyView, request: &PeopleRequest) -> wire::Sharing {
     }
 }
 
-/// The name always ends in the site, so that it cannot pass as a local person's.
 fn names_nobody(tables: &dyn ReadTables, tenant: &TenantId, terms: &[String]) -> bool {
     let people = People::new(tables, tenant).after("", NAMES_COMPARED_MAX);
     if people.len() == NAMES_COMPARED_MAX {
@@ -187,6 +186,7 @@ fn names_nobody(tables: &dyn ReadTables, tenant: &TenantId, terms: &[String]) ->
     !names.iter().any(|name| terms.is_subset(&word_terms(name)))
 }
 
+/// The name always ends in the site, so that it cannot pass as a local person's.
 fn at_peer(tables: &dyn ReadTables, tenant: &TenantId, author: &str) -> Option<PersonInfo> {
     let author = Principal(author.to_owned());
     let name = crate::federation::names::of_peer(tables, tenant, &author)?;
