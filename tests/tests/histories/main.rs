@@ -24,7 +24,15 @@ use crate::operations::OPERATIONS;
 const SHRUNK_MAX: usize = 3;
 
 /// Operations that need so much beforehand that a short run of seeds may lack them.
-const RARE: [&str; 5] = [
+const RARE: [&str; 6] = [
+    "1 talk by=Ana in=shop chat now
+     2 talk by=Ana in=shop hooks now
+     3 store by=Ben in=shop fact shared
+     4 back_up
+     5 clear_session by=Ana of=1d
+     6 erase_session of=2d
+     7 erase_person by=Ben
+     8 roll_back",
     "1 store by=Ana fact personal
      2 edit by=Ana of=1a
      3 move by=Ana in=shop of=2a",

@@ -246,9 +246,10 @@ pub(super) fn forget(history: &mut History, step: &Step) -> Result<()> {
         true => one.key == note.key && one.word != note.word,
         false => one.text.starts_with(REWORDED),
     };
-    let alike = writable.statements.iter().filter(|one| is_own(one) && is_alike(one));
+    let is_theirs = |one: &Statement| one.form == Form::Said && one.author == step.who;
+    let alike = writable.statements.iter().filter(|one| is_theirs(one) && is_alike(one));
     let topics = Vec::from_iter(alike.map(|one| (&one.item, &one.key)));
-    let why = "a quote may be inexact, so it also finds an earlier request that differs in a word or two";
+    let why = "a quote may be inexact, so it also finds another request that differs in a word or two";
     let is_taken = |one: &Statement| topics.contains(&(&one.item, &one.key));
     history.model.mark(is_taken, Fate::Hidden, Some(why));
     let mut marks = vec![hidden];
