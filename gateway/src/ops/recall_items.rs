@@ -69,6 +69,10 @@ pub(super) fn items(
             .map(|lines| lines.memory(hit, memory, &value.node.content));
         let mut item = ranked(Item::memory(list!(Recall.nodes), value, &memory.id), false, &memory.id).1;
         item.sort_key = layout.order.key(said_at(memory), 0);
+        // A page without a date has the time of its import, which says nothing about its age, so its sections come last.
+        if memory.is_undated && !matches!(layout.order, Order::Relevance) {
+            item.sort_key = (i64::MAX, 0);
+        }
         item.said_at = said_at(memory);
         let mut notes = threads
             .iter()

@@ -43,3 +43,19 @@ async fn hits_have_their_lines_order_status_and_neighbours() -> Result<()> {
     assert_eq!(Vec::from_iter(labels.into_iter().flatten()), expected);
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_page_without_a_date_comes_last_in_an_order_by_time() -> Result<()> {
+    let office = Office::start().await?;
+    let dated = "---\ndate: 2024-03-01\n---\n# Parking\nBicycle parking is in the yard.";
+    office.write("wiki/dated.md", dated)?;
+    office.write("wiki/plain.md", "# Parking\nCar parking is in the garage.")?;
+    office.import("wiki").await?;
+    for order in ["newest", "oldest"] {
+        let search = json!({"query": "parking", "order": order});
+        let found = office.ben.agent("query_graph", search).await?;
+        let places = ["yard", "garage"].map(|word| found.find(word));
+        assert!(places[0].is_some() && places.is_sorted(), "{order}: {found}");
+    }
+    Ok(())
+}
