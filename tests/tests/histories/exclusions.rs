@@ -20,6 +20,8 @@ pub(crate) enum Exclusion {
     QuoteLost,
     /// A service deletes with one key, and records the exchange that asked for it with another.
     ServiceChangesKey,
+    /// A note returns whose deletion hid words in another project, whose readers may be unable to read the note.
+    UndoInAnotherProject,
     /// Two projects that were joined are cleared with one call.
     JoinedProjectCleared,
 }

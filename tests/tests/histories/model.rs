@@ -281,13 +281,6 @@ impl Model {
         marks
     }
 
-    /// Words that were hidden with a note return only for those who can read the note.
-    fn sees_undo(&self, who: Who, statement: &Statement) -> bool {
-        let hidden = statement.marks.iter().filter(|mark| mark.fate == Fate::Hidden);
-        let mut notes = hidden.filter_map(|mark| self.of_item(mark.depends_on.as_ref()?).pop());
-        notes.all(|note| self.reads(who, note.home))
-    }
-
     /// The promises that one reply breaks, each with the statement.
     pub(crate) fn judge(&self, who: Who, view: &View, reply: &str) -> Vec<(Promise, &Statement)> {
         let masked = self.never_stored.iter().filter(|one| reply.contains(&one.word));
@@ -301,8 +294,7 @@ impl Model {
             all.retain(|one| view.forms.contains(&one.form) || one.form == Form::Said && !homes.contains(&one.home));
             let readable = Vec::from_iter(all.iter().copied().filter(|one| self.reads(who, one.home)));
             if !reply.contains(word) {
-                let is_due = |one: &Statement| view.must_show(one, &self.marks_of(one)) && self.sees_undo(who, one);
-                let due = readable.iter().find(|one| is_due(one));
+                let due = readable.iter().find(|one| view.must_show(one, &self.marks_of(one)));
                 broken.extend(due.map(|one| (Promise::Lost, *one)));
             } else if readable.is_empty() {
                 broken.extend(all.first().map(|one| (Promise::Leak, *one)));

@@ -143,6 +143,13 @@ fn is_rewritten_since(section: &Statement, step: u32) -> bool {
     section.marks.iter().any(is_rewrite)
 }
 
+/// Whether words in another project are hidden while this note is gone.
+fn hides_words_elsewhere(model: &Model, note: &Statement) -> bool {
+    let is_its = |mark: &Mark| mark.fate == Fate::Hidden && mark.depends_on.as_ref() == Some(&note.item);
+    let mut others = model.statements.iter().filter(|one| one.home != note.home);
+    others.any(|one| one.marks.iter().any(is_its))
+}
+
 pub(super) fn undo(history: &mut History, step: &Step) -> Result<()> {
     let number = step.target.as_deref().unwrap_or_default().parse()?;
     let (who, batch) = history.batches.remove(&number).context(DoesNotApply)?;
@@ -150,6 +157,10 @@ pub(super) fn undo(history: &mut History, step: &Step) -> Result<()> {
     let is_its = |mark: &Mark| mark.step == number && mark.fate != Fate::Hidden;
     let removed = Vec::from_iter(model.statements.iter().filter(|one| one.marks.iter().any(is_its)));
     applies_if(removed.iter().all(|one| model.writes(who, one.home)))?;
+    exclude(
+        Exclusion::UndoInAnotherProject,
+        removed.iter().any(|note| hides_words_elsewhere(model, note)),
+    )?;
     let said = removed.iter().filter(|one| one.form == Form::Said);
     let words = Vec::from_iter(said.map(|one| one.word.clone()));
     let exchanges = Vec::from_iter(removed.iter().map(|one| Some(one.item.clone())));
