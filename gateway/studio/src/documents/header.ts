@@ -31,8 +31,14 @@ function isBold(row: Cell[] = []): boolean {
     return isWide(row) && words.length > 0 && words.every(isMarked);
 }
 
+const isBoldHeader = (row: Cell[] = []) => isBold(row) && !hasAmount(row);
+
 /** Whether the rows after an empty one start with a header like the table's own, or with the first real one after a preamble. */
 function hasOwnHeader(header: Cell[], widest: number, group: Cell[][]): boolean {
+    // A remark may stand above a bold header.
+    for (const [above, below] of group.slice(1, HEADER_ROWS_MAX + 1).entries()) {
+        if (isBoldHeader(group[above]) && !isBold(below) && isWide(below)) return true;
+    }
     const [first, second, ...others] = group.filter(isWide);
     // A row of totals has nothing below it.
     if (!first || !second) return false;
@@ -68,6 +74,24 @@ export function separate(rows: Cell[][]): Cell[][][] {
     return tables;
 }
 
+/** Whether an empty column has a table on each side. One that only spaces out numbers has no rows' names to its right. */
+export function hasTablesSideBySide(rows: Cell[][]): boolean {
+    const width = rows.reduce((widest, row) => Math.max(widest, row.length), 0);
+    let tables = 0;
+    let start = 0;
+    for (let column = 0; column <= width; column++) {
+        if (rows.some((row) => row[column]?.text && row[column] !== row[column - 1])) continue;
+        let named = 0;
+        for (const row of rows) {
+            const [first, second] = row.slice(start, column).filter((cell) => cell.text);
+            if (first && second && !isAmount(first)) named++;
+        }
+        if (named > HEADER_ROWS_MAX) tables++;
+        start = column + 1;
+    }
+    return tables > 1;
+}
+
 /** The header is all rows down to the fullest of the first few, joined by column. */
 export function withJoinedHeader(rows: Cell[][]): Cell[][] {
     let fullest = 0;
@@ -75,7 +99,9 @@ export function withJoinedHeader(rows: Cell[][]): Cell[][] {
         const hasName = !!row[0]?.text && row[0] !== rows[above]?.[0];
         const followsHeader = isBold(rows[fullest]) && fullness(rows[fullest]) > 1;
         if (hasName && !isBold(row) && (hasAmount(row) || followsHeader)) break;
-        if (fullness(row) > fullness(rows[fullest])) fullest = above + 1;
+        const lead = fullness(row) - fullness(rows[fullest]);
+        const isBolder = isBoldHeader(row) && !isBoldHeader(rows[fullest]);
+        if (lead > 0 || (lead === 0 && isBolder)) fullest = above + 1;
     }
     if (!fullest) return rows;
     const upper = rows.slice(0, fullest + 1);

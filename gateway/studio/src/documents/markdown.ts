@@ -1,10 +1,12 @@
 // Writes text and tables as the command line's converter does (convert/src/write.rs). Both are tested on the same files.
-import { type Cell, filled, separate, withJoinedHeader } from "./header.ts";
+import { type Cell, filled, hasTablesSideBySide, separate, withJoinedHeader } from "./header.ts";
 
 /** Between the lines of a cell. With only a space, 120 above 150 would read as one number. */
 export const BREAK_IN_CELL = "<br>";
 /** A longer cell is a remark across its row, and is written only in its first column. */
 const REPEATED_LENGTH_MAX = 200;
+const SIDE_BY_SIDE =
+    "It has tables side by side, which are stored as one, so a row may be under the wrong header. Put them below each other.";
 
 /** A file's own characters stay text, wherever Markdown would take them for markup. */
 export const escaped = (text: string) =>
@@ -34,13 +36,14 @@ function line(row: Cell[]): string {
     return written;
 }
 
-export function table(grid: Cell[][]): string {
+export function table(grid: Cell[][], warnings: Set<string>): string {
     const rows: Cell[][] = [];
     for (const row of grid) {
         // A row that only continues the cells above it says nothing new.
         const continues = filled(row).length && row.every((cell, at) => !cell.text || cell === rows.at(-1)?.[at]);
         if (!continues) rows.push(row);
     }
+    if (hasTablesSideBySide(rows)) warnings.add(SIDE_BY_SIDE);
     return separate(rows).map(withOneHeader).filter(Boolean).join("\n\n");
 }
 

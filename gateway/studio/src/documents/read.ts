@@ -94,10 +94,11 @@ export async function readFile(file: File): Promise<Text> {
     if (file.size > bytesMax) throw new Error(`It is larger than ${bytesMax / 2 ** 20} MiB.`);
     const bytes = await file.arrayBuffer();
     const read = converter ? await convert(converter, bytes) : decode(new Uint8Array(bytes));
-    const text = TEXT_CONVERTERS.get(extension)?.(read.text) ?? read.text;
+    const warnings = new Set(read.warnings);
+    const text = TEXT_CONVERTERS.get(extension)?.(read.text, warnings) ?? read.text;
     if (!text.trim())
         throw new Error(converter ? "It has no text. A scan needs text recognition first." : "It is empty.");
     if (new Blob([text]).size > TEXT_BYTES_MAX)
         throw new Error("It has more than 1 MiB of text. Divide it into several files.");
-    return { ...read, text };
+    return { ...read, text, warnings: [...warnings] };
 }

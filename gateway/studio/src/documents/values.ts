@@ -36,7 +36,7 @@ function cellOf(value: string) {
     return { text: lines.filter(Boolean).join(BREAK_IN_CELL) };
 }
 
-export function valuesAsMarkdown(file: string): string {
+export function valuesAsMarkdown(file: string, warnings: Set<string>): string {
     // Excel names the separator in a first line, which it does not show.
     const [line = "", named] = /^"?sep=([^\w\\\]^\r\n])"?\r?\n/.exec(file) ?? [];
     const text = file.slice(line.length);
@@ -45,5 +45,6 @@ export function valuesAsMarkdown(file: string): string {
     const rows = parse(text, named ?? likeliest, 20 * ROWS_MAX + 1);
     if (rows.length > 20 * ROWS_MAX || rows.filter((row) => row.join("").trim()).length > ROWS_MAX)
         throw new Error(`It has more than ${ROWS_MAX} rows, so it is data and not a document.`);
-    return `${table(rows.map((row) => row.map(cellOf)))}\n`;
+    const grid = rows.map((row) => row.map(cellOf));
+    return `${table(grid, warnings)}\n`;
 }

@@ -70,14 +70,14 @@ function list(node: Node, outer = ""): string[] {
     return lines;
 }
 
-function block(node: Node): string {
+function block(node: Node, warnings: Set<string>): string {
     const level = Number(/^h(\d)$/.exec(node.nodeName)?.[1]);
     if (level)
         return `${"#".repeat(level)} ${linesOf([node])
             .join(" ")
             .replace(/(?<!\\)\*/g, "")}`;
     if (isList(node)) return list(node).join("\n");
-    if (node.nodeName === "table") return table(grid(node));
+    if (node.nodeName === "table") return table(grid(node), warnings);
     return linesOf([node]).map(asLine).join("\n");
 }
 
@@ -89,7 +89,8 @@ export async function readWord(bytes: ArrayBuffer): Promise<Text> {
     const input = { arrayBuffer: file, buffer: file };
     const { value } = await mammoth.convertToHtml(input, { convertImage, styleMap, includeEmbeddedStyleMap: false });
     const body = new DOMParser().parseFromString(`<body>${value}</body>`, "text/xml").documentElement;
-    const text = `${childrenOf(body).map(block).filter(Boolean).join("\n\n")}\n`;
+    const blocks = childrenOf(body).map((node) => block(node, warnings));
+    const text = `${blocks.filter(Boolean).join("\n\n")}\n`;
     if (hidden)
         warnings.add(`Hidden text and comments were left out, in ${hidden} ${hidden > 1 ? "places" : "place"}.`);
     return { text, warnings: [...warnings] };
