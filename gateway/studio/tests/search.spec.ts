@@ -44,6 +44,23 @@ test("matches are grouped, highlighted and filtered, and open where they are", a
     await expect(opened).toBeInViewport();
 });
 
+test("the matches can be ordered by time", async ({ page, api }) => {
+    const say = (user_message: string, observed_at: string) =>
+        api.tool("observe_conversation", {
+            session_id: observed_at,
+            user_message,
+            assistant_response: "Hm.",
+            observed_at,
+        });
+    await say("tide gauge drift?", "2020-01-01T00:00:00Z");
+    await say("is the ferry late because of the tide, or because of the fog?", "2024-01-01T00:00:00Z");
+    await signIn(page, api, "#page=search&q=tide+gauge+drift");
+    const results = page.getByRole("list", { name: "Results" }).locator("> li");
+    await expect(results).toHaveText([/gauge/, /ferry/]);
+    await page.getByLabel("Order").selectOption("Newest first");
+    await expect(results).toHaveText([/ferry/, /gauge/]);
+});
+
 test("a slash opens the search from any page, ready for typing", async ({ page, api }) => {
     await api.store("The office is in Berlin");
     await signIn(page, api, "#page=trash");

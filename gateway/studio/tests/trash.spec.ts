@@ -28,6 +28,23 @@ test("a memory and a link come back under their IDs", async ({ page, api }) => {
     expect((await api.graph()).edges).toContainEqual(expect.objectContaining({ id: link, source_id: id }));
 });
 
+test("Undo brings back a note that was deleted in its view or in a list", async ({ page, api }) => {
+    const id = await api.store("Billing deploys on Fridays", { project: "shop" });
+    const deleteAndUndo = async () => {
+        await button(page, "Delete it").click();
+        await button(page, "Undo").click();
+        await expect(page.locator(".toast")).toHaveText("Restored.");
+        expect(await api.memory(id)).toMatchObject({ content: "Billing deploys on Fridays" });
+    };
+    await signIn(page, api, `#memory=${id}`);
+    await button(inspector(page), "Delete").click();
+    await deleteAndUndo();
+
+    await page.evaluate(() => (location.hash = "#page=search&q=billing&project=shop"));
+    await choose(page, "Delete", /^Actions for Billing/);
+    await deleteAndUndo();
+});
+
 test("a cleared project is paged, and restored as one batch in several steps", async ({ page, dev, tenant }) => {
     test.slow();
     const api = await createKey(dev, tenant, ADMIN);

@@ -6,6 +6,7 @@ import { AlsoSaid } from "../inspector/AlsoSaid.tsx";
 import { deleteTurn } from "../inspector/DeleteTurns.tsx";
 import { EditMemory } from "../inspector/EditMemory.tsx";
 import { isEndUser, useMayWrite } from "../project/names.ts";
+import { undoOf } from "../trash/load.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
 import { useAction } from "../ui/async.ts";
 import { Dialog, FormDialog } from "../ui/Dialog.tsx";
@@ -60,8 +61,9 @@ export function NoteMenu({ id, project, text, isSection, more = [] }: Props) {
         });
     const confirm = async () => {
         await remove(id);
+        const undo = isHandle(id) ? undefined : await undoOf(id, project, changed);
         close();
-        changed("Deleted.");
+        changed("Deleted.", undo);
     };
     return (
         <>

@@ -6,6 +6,7 @@ import { pageOfSection } from "../documents/api.ts";
 import { SectionText } from "../documents/Section.tsx";
 import { hasOwnLabel, isOpenConflict, merge, titleOf, typeOf } from "../graph/model.ts";
 import { useMayWrite } from "../project/names.ts";
+import { undoOf } from "../trash/load.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
 import { fetchPages, useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
@@ -203,8 +204,9 @@ function Actions({ memory, reload }: { memory: FullMemory; reload: () => void })
                 cause: error,
             });
         }
+        const undo = turns ? undefined : await undoOf(memory.id, memory.project, changed);
         navigate(toMemory());
-        changed(turns ? `Memory and ${count(turns, "turn")} deleted.` : "Memory deleted.");
+        changed(turns ? `Memory and ${count(turns, "turn")} deleted.` : "Memory deleted.", undo);
     };
 
     return (

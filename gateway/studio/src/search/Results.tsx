@@ -2,7 +2,7 @@ import { useMemo, useState } from "preact/hooks";
 import { count } from "../ui/format.ts";
 import { matcherOf } from "../ui/highlight.tsx";
 import { Empty } from "../ui/states.tsx";
-import { grouped, type search } from "./load.ts";
+import { grouped, newestFirst, type search } from "./load.ts";
 import { Result, type Erasable } from "./matches.tsx";
 
 const GROUPS_PER_STEP = 8;
@@ -12,13 +12,14 @@ const PERIODS = { "Any time": Infinity, "Last 24 hours": 1, "Last 7 days": 7, "L
 export function Results({ found, onErase }: Erasable & { found: Awaited<ReturnType<typeof search>> }) {
     const [person, setPerson] = useState("");
     const [days, setDays] = useState(Infinity);
+    const [order, setOrder] = useState("best");
     const [shown, setShown] = useState(GROUPS_PER_STEP);
     const matcher = useMemo(() => matcherOf(found.words), [found]);
     const people = [...new Set([...found.matches.map(({ by }) => by), person].filter(Boolean))].sort();
     const matches = found.matches.filter(
         ({ by, at }) => (!person || by === person) && Date.now() - Date.parse(at) <= days * DAY_MS,
     );
-    const groups = grouped(matches);
+    const groups = grouped(order === "newest" ? newestFirst(matches) : matches);
     const all = count(found.matches.length, "match", "matches");
     return (
         <>
@@ -41,6 +42,10 @@ export function Results({ found, onErase }: Erasable & { found: Awaited<ReturnTy
                             {title}
                         </option>
                     ))}
+                </select>
+                <select aria-label="Order" value={order} onChange={(event) => setOrder(event.currentTarget.value)}>
+                    <option value="best">Best first</option>
+                    <option value="newest">Newest first</option>
                 </select>
                 <span class="muted" role="status">
                     {matches.length < found.matches.length && `${matches.length} of `}

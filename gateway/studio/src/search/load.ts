@@ -9,7 +9,7 @@ export type Match = { id: string; by: string; at: string } & (
     { memory: MemoryHit } | { turn: TurnHit; prompt?: TurnHit }
 );
 
-/** A note, or the matching turns of one conversation. The best match comes first. */
+/** A note, or the matching turns of one conversation. */
 export type Group = [Match, ...Match[]];
 
 /** A hit names only other people than its reader. */
@@ -45,6 +45,12 @@ export async function search(project: string, query: string) {
     const words = new Set([...memories, ...turns].flatMap((hit) => hit.explain?.matched_words ?? []));
     const isCut = matches.length >= MATCHES_MAX || !!pages.at(-1)?.next_cursor;
     return { matches, words: [...words], isCut, isWeak: !!pages[0].weak };
+}
+
+/** A page without a date has the time of its import, which says nothing about its age, so its sections come last. */
+export function newestFirst(matches: Match[]): Match[] {
+    const timeOf = (match: Match) => ("memory" in match && match.memory.undated ? 0 : Date.parse(match.at));
+    return matches.toSorted((a, b) => timeOf(b) - timeOf(a));
 }
 
 export function grouped(matches: Match[]): Group[] {

@@ -72,6 +72,16 @@ export async function restoreEach(ids: string[]): Promise<void> {
     for (const id of ids) await patiently(() => request("POST", "api/trash/restore", { body: { id } }));
 }
 
+/** The action that takes back a note's deletion, unless the project's trash is off. */
+export async function undoOf(id: string, project: string | undefined, report: (message: string) => void) {
+    const days = await loadPeriod(project ?? "").catch(() => 0);
+    const undo = async () => {
+        await restoreEach([id]);
+        report("Restored.");
+    };
+    return days ? undo : undefined;
+}
+
 export async function restoreBatch(batch: number): Promise<void> {
     const steps = takeOut("restore", { batch });
     while (!(await steps.next()).done);
