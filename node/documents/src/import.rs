@@ -181,8 +181,8 @@ impl<'a> Import<'a> {
         self.claimed.extend(sections.stored.iter().map(|stored| stored.id));
         if report.held.as_ref().is_some_and(Held::keeps_page) {
             report.notices.clear();
-            report.arrived.clear();
-            // A deleted or corrected section may have moved to another page, which does not wait and must keep that correction.
+            // A deleted or corrected section may have moved to another page, which does not wait and must keep that correction. One that has
+            // moved here stays in `arrived`, so that its old page keeps it until the release.
             for index in sections.unsettled() {
                 let stored = &sections.stored[index];
                 if let Some((key, _)) = &stored.row

@@ -97,6 +97,55 @@ fn a_reworded_section_is_held_under_any_heading_and_in_a_renamed_page() {
 }
 
 #[test]
+fn new_text_under_a_reworded_erased_heading_waits_once() {
+    let mut shard = Shard::new("wiki");
+    import(&mut shard, "a.md", &format!("# Volkov's number\nIt is 111.\n{PETS}"));
+    shard.erase_text("Volkov");
+    let page = |heading: &str| format!("# {heading}\nIt is 111.\n\nRing twice.\n{PETS}");
+    assert!(import(&mut shard, "a.md", &page("Night number of Volkov")).contains("Ring twice."));
+    assert!(!has(&shard, "Volkov"));
+
+    shard.release = Release::Administrator;
+    import(&mut shard, "a.md", &page("Night number"));
+    shard.release = Release::Nobody;
+    assert_eq!(
+        import(&mut shard, "a.md", &page("Night number").replace("Dogs", "Cats")),
+        ""
+    );
+    assert!(has(&shard, "Ring twice.") && has(&shard, "Cats"));
+}
+
+#[test]
+fn a_reworded_erased_heading_does_not_return_with_its_old_text_or_a_later_one() {
+    let mut shard = Shard::new("wiki");
+    import(&mut shard, "a.md", &format!("# Volkov's number\nIt is 111.\n{PETS}"));
+    shard.erase_text("Volkov");
+    for body in ["It is 111.", "It is 111.\n\nRing twice."] {
+        import(&mut shard, "a.md", &format!("# Night number of Volkov\n{body}\n{PETS}"));
+        assert!(!has(&shard, "Volkov"), "{body}");
+    }
+}
+
+#[test]
+fn a_deletion_follows_its_section_into_a_page_that_waits() {
+    let parking = "# Parking\nVisitors park behind the old brewery, and leave their keys at the reception desk.\n";
+    let days = "# Days\nWe have 25 days.\n";
+    let mut shard = Shard::new("wiki");
+    shard.import(&[
+        ("a.md", &format!("{parking}{days}")),
+        ("b.md", &format!("# Night\nCall Volkov.\n{PETS}")),
+    ]);
+    shard.delete(&shard.with("brewery"));
+    shard.erase_text("Volkov");
+    let moved = format!("# Night\nCall the desk.\n{PETS}{parking}");
+    for release in [Release::Nobody, Release::Nobody, Release::Administrator] {
+        shard.release = release;
+        assert!(shard.import(&[("a.md", days), ("b.md", &moved)])[1].held.is_some());
+    }
+    assert!(has(&shard, "Call the desk.") && !has(&shard, "brewery"));
+}
+
+#[test]
 fn another_reader_replaces_a_page_only_if_it_finds_the_corrections() {
     let page = |fee: &str| format!("# Fees\n{fee}\n{PETS}");
     let mut shard = Shard::new("wiki");
