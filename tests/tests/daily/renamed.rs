@@ -100,3 +100,21 @@ async fn an_exclusion_holds_under_the_new_name_and_a_missed_one_is_reported() ->
     other.stop()?;
     office.dev.stop()
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_invitation_that_would_pass_over_an_exclusion_is_refused() -> Result<()> {
+    let office = Office::start().await?;
+    let other = Dev::start(&office.folder.path().join("other"))?;
+    let (a, b) = (Site::of(&office.dev.ready)?, Site::of(&other.ready)?);
+    office.ana.store("sales", "Discounts end in May").await?;
+    office.command.run("project rename sales teams/sales").await?;
+    a.join(&b, None).await?;
+    a.run("share b teams/* --direction none --tenant-id dev").await?;
+    let refused = a.run("invite b --team --tenant-id dev").await;
+    assert!(format!("{refused:?}").contains("its name 'sales'"), "{refused:?}");
+
+    a.run("share b sales --direction none --tenant-id dev").await?;
+    a.run("invite b --team --tenant-id dev").await?;
+    other.stop()?;
+    office.dev.stop()
+}

@@ -175,6 +175,12 @@ impl Site {
         terms.memories = shared.outbound.iter().map(|planned| planned.memories).sum();
         terms.turns = shared.outbound.iter().map(|planned| planned.turns).sum();
         let agreed = self.under_terms(peer, &agreement);
+        // An exclusion of `clients/*` misses a project that was renamed into it, which these terms would share under its stored name.
+        let strays = self.new_strays(&tenant, |policy| *policy = agreed.clone().into_policy());
+        let strays = strays.await?;
+        if !strays.is_empty() {
+            return Err(CallError::invalid("patterns", strays.join("; ")));
+        }
         if proposal.team {
             terms.access = access_of(&agreed);
         }
