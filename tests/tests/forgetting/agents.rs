@@ -301,3 +301,28 @@ async fn an_approver_is_not_shown_a_request_to_forget() -> Result<()> {
     assert!(waiting.contains("canteen") && !waiting.contains("71,000"), "{waiting}");
     office.dev.stop()
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_retry_of_a_failed_chat_is_no_deliberate_repeat() -> Result<()> {
+    let office = Office::start().await?;
+    let salary = note(&office.cara, "ops", "Dana's salary rises to 71,000 euros in March").await?;
+    chat(&office.cara, "ops", "Good morning", "Good morning!").await?;
+    forget(&office.cara, &salary).await?;
+    let quota = |bytes: &str| json!({"namespace": "ops", "transcript_bytes": bytes});
+    office
+        .operator
+        .call("PUT /api/admin/quotas?tenant_id=dev", quota("1"))
+        .await?;
+    let said = "Please drop what I said about Dana's salary rising in March";
+    let failed = chat(&office.cara, "ops", said, "Dana's salary is forgotten.").await;
+    assert!(format!("{failed:?}").contains("quota_exceeded"), "{failed:?}");
+
+    office
+        .operator
+        .call("PUT /api/admin/quotas?tenant_id=dev", quota("1000000"))
+        .await?;
+    let retried = chat(&office.cara, "ops", said, "Dana's salary is forgotten.").await?;
+    assert!(retried.contains("not_kept"), "{retried}");
+    assert!(!everything(&office.ben, "ops").await?.contains("salary"));
+    office.dev.stop()
+}

@@ -40,12 +40,18 @@ pub(crate) struct Watch {
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) enum NextChat {
     Awaited,
-    /// With the call that brought it.
+    /// This call has brought it, and may still fail. Its agent would then retry without having heard of a refusal.
+    Refusing(Option<RequestId>),
+    /// This call has told the agent.
     Refused(Option<RequestId>),
     Past,
 }
 
 impl NextChat {
+    pub(crate) fn is_open(&self) -> bool {
+        matches!(self, Self::Awaited | Self::Refusing(_))
+    }
+
     /// For a new watch with this quote.
     pub(crate) fn of(quote: &str) -> Self {
         if quote.trim().is_empty() {
@@ -125,7 +131,7 @@ impl RecentWatches {
             .and_then(|own| own.iter_mut().find(|kept| kept.is(watch)))
         {
             kept.has_found_request |= watch.has_found_request;
-            if kept.next_chat == NextChat::Awaited {
+            if kept.next_chat.is_open() {
                 kept.next_chat = watch.next_chat.clone();
             }
             let (own, found) = (&mut kept.whole_exchanges, watch.whole_exchanges);

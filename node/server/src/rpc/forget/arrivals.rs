@@ -34,13 +34,27 @@ const UNANSWERED_MAX: i64 = 30 * 60 * Millis::SECOND;
 pub(in crate::rpc) struct Screened {
     pub(in crate::rpc) hidden: Vec<(TurnId, Range<usize>)>,
     pub(in crate::rpc) may_be_request: bool,
-    /// It is taken for a request that was not quoted, and all of it is hidden.
-    pub(in crate::rpc) is_refused: bool,
+    /// The watches that take it for a request that was not quoted.
+    refusing: Vec<Watch>,
     /// The watches that it was compared with.
     watches: Vec<Watch>,
 }
 
 impl Screened {
+    /// Whether all of it is hidden as a request.
+    pub(in crate::rpc) fn is_refused(&self) -> bool {
+        !self.refusing.is_empty()
+    }
+
+    /// For a call that can no longer fail. From now on, the same words are the agent's deliberate repeat.
+    pub(in crate::rpc) fn confirm_refusal(&mut self, call: &Call) {
+        for watch in &mut self.refusing {
+            watch.next_chat = NextChat::Refused(call.request_id().cloned());
+            watch.has_found_request = true;
+            call.engine.watches.update(&call.tenant, watch);
+        }
+    }
+
     /// A turn's text with blanks for what is hidden, so that offsets still hold.
     pub(in crate::rpc) fn blanked(&self, id: TurnId, text: &str) -> String {
         let mut rest = text.to_owned();
@@ -62,9 +76,12 @@ pub(in crate::rpc) async fn before_chat(
     let watches = watches_in(call, around_now(call)).await?;
     // The turns of a retry were stored under other IDs, and compared then.
     if !watches.is_empty() && call.first_outcome().await?.is_some() {
-        let refused = NextChat::Refused(call.request_id().cloned());
+        let id = call.request_id().cloned();
+        let own = [NextChat::Refusing(id.clone()), NextChat::Refused(id)];
+        let mut refusing = watches;
+        refusing.retain(|watch| own.contains(&watch.next_chat));
         return Ok(Screened {
-            is_refused: watches.iter().any(|watch| watch.next_chat == refused),
+            refusing,
             ..Screened::default()
         });
     }
@@ -111,7 +128,7 @@ pub(in crate::rpc) async fn after_chat(
     }
     screened.hidden.extend(late.hidden);
     screened.may_be_request |= late.may_be_request;
-    screened.is_refused |= late.is_refused;
+    screened.refusing.extend(late.refusing);
     Ok(())
 }
 
@@ -236,9 +253,11 @@ async fn compare(
             similar.push(rules.may_be_request(call, &plan, exchange).await);
         }
         for (rules, is_similar) in all.iter_mut().zip(&similar) {
-            screened.is_refused |= rules.refuse_next_chat(call, &mut plan, exchange, *is_similar);
+            if rules.refuse_next_chat(call, &mut plan, exchange, *is_similar) {
+                screened.refusing.push(rules.watch.clone());
+            }
         }
-        screened.may_be_request = similar.contains(&true) && !screened.is_refused;
+        screened.may_be_request = similar.contains(&true) && !screened.is_refused();
     }
     screened.hidden = plan.own_words().to_vec();
     for rules in &all {

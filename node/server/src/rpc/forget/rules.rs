@@ -210,19 +210,20 @@ impl Rules {
         exchange: &Exchange,
         is_similar: bool,
     ) -> bool {
+        let is_retry = |id: &Option<_>| id.is_some() && id.as_ref() == call.request_id();
         let is_refused = match &self.watch.next_chat {
             NextChat::Awaited => is_similar,
+            NextChat::Refusing(id) => is_similar || is_retry(id),
             // A retry of a call that stored nothing is no repeat by the agent.
-            NextChat::Refused(id) => id.is_some() && id.as_ref() == call.request_id(),
+            NextChat::Refused(id) => is_retry(id),
             NextChat::Past => false,
         };
         if is_refused {
-            self.watch.next_chat = NextChat::Refused(call.request_id().cloned());
-            self.watch.has_found_request = true;
+            self.watch.next_chat = NextChat::Refusing(call.request_id().cloned());
             for message in &exchange.messages {
                 plan.hide_own(message, 0..message.text.len(), self.item());
             }
-        } else if self.watch.next_chat == NextChat::Awaited {
+        } else if self.watch.next_chat.is_open() {
             self.watch.next_chat = NextChat::Past;
         }
         is_refused
