@@ -4,7 +4,8 @@
 //!
 //! A note, which the code calls a [`Memory`], says "The office opens at 8". While the link is down, Berlin edits it to
 //! "at 9" on Monday, and Lisbon to "at 10" on Tuesday. Neither edit has seen the other. Once the link is back, the note's [`Record`]
-//! therefore has two *heads*, or newest revisions, at both sites, ordered by their clocks.
+//! therefore has two *heads*, or newest revisions, at both sites. [`Record::merge`] orders them by their clocks, and then by their
+//! sites' names.
 //!
 //! * The later head wins. The note keeps its ID, and says "at 10" at both sites.
 //! * "At 9" is the *loser*. [`Records::keep_losers`] stores that text as a new memory, the *conflict copy*, and opens a conflict
