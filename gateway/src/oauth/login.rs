@@ -45,7 +45,10 @@ pub(super) async fn start(
     // A provider keeps few refresh tokens for a person, so those of Studio's tabs would displace those of their agents. It would also
     // show its consent page at each visit.
     let is_offline = is_offline && !pending.terms.is_studio();
-    let provider = Provider::of(exchange.app).await?;
+    // Studio comes here without a click. While the provider is down, a person with an API key needs the link back to Studio's form.
+    let provider = Provider::of(exchange.app)
+        .await
+        .map_err(|refusal| pending.refuse(refusal))?;
     let (mut url, scope) = (provider.endpoint("authorization_endpoint")?, provider.scope(is_offline));
     let is_offline_at_google = provider.oidc.config.issuer == GOOGLE && is_offline;
     let (state, secrets) = (

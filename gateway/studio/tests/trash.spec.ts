@@ -33,7 +33,7 @@ test("Undo brings back a note that was deleted in its view or in a list", async 
     const deleteAndUndo = async () => {
         await button(page, "Delete it").click();
         await button(page, "Undo").click();
-        await expect(page.locator(".toast")).toHaveText("Restored.");
+        await expect(page.locator(".toast")).toHaveText("Restored 1 note.");
         expect(await api.memory(id)).toMatchObject({ content: "Billing deploys on Fridays" });
     };
     await signIn(page, api, `#memory=${id}`);
@@ -129,4 +129,34 @@ test("a delete dialog promises only what the project's trash does", async ({ pag
     await expectNote("may be permanent");
     await page.route("**/api/trash?*", (route) => route.fulfill({ status: 400, json: { field: "format_version" } }));
     await expectNote("This cannot be undone");
+});
+
+test("a message and a note each follow the trash of their own project", async ({ page, api, dev, tenant }) => {
+    const policy = '[trash.namespaces."scratch/*"]\ndays = 0\n';
+    await new Api(dev.adminUrl, dev.operatorKey).call("POST", `/api/admin/policy?tenant_id=${tenant}`, { policy });
+    const id = await api.store("The Wonka contact is Dr Rossi", { project: "shop" });
+    await api.asAgent("observe_conversation", {
+        project: "scratch/a",
+        user_message: "so is the Wonka contact still Dr Rossi?",
+        assistant_response: "Noted.",
+    });
+    await signIn(page, api, `#memory=${id}`);
+    await button(page, "Delete").click();
+    await expect(page.getByRole("dialog")).toContainText("This can be undone");
+    await expect(page.getByRole("region", { name: "Also said" })).toContainText("This cannot be undone");
+});
+
+test("undoing a selection passes over a note that is not in the trash", async ({ page, api }) => {
+    const first = await api.store("The office is in Berlin");
+    const second = await api.store("Invoices are due in thirty days");
+    await signIn(page, api, "#page=memories");
+    for (const name of ["Berlin", "Invoices"]) await page.getByRole("row", { name }).getByRole("checkbox").check();
+    await button(page, "Delete selected").click();
+    await button(page, "Delete them").click();
+    await expect(page.getByText("Deleted 2 memories.")).toBeVisible();
+    await api.call("POST", "/api/trash/restore", { id: first });
+    await button(page, "Undo").click();
+    await expect(page.getByText("Restored 1 note. Not in the trash: 1 note.")).toBeVisible();
+    expect(await api.memory(second)).toMatchObject({ state: "current" });
+    await expect(page.getByRole("row", { name: "Invoices" })).toBeVisible();
 });

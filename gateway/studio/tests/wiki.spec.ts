@@ -71,8 +71,16 @@ test("after Sign out, Studio waits for a click, and the gateway names the person
     expect(requested.join()).not.toContain("/oauth/authorize");
     await proceed.click();
     await expect(page.getByText("You are Maria")).toBeVisible();
+
+    // Somebody else sees her name and leaves. Their next visit must not open as Maria.
+    await button(page, "Deny").click();
+    await expect(page.getByRole("alert")).toContainText("access denied");
+    await page.goto("about:blank");
+    await page.goto(`${dev.url}/studio/#memory=${id}`);
+    await proceed.click();
     await button(page, "Allow").click();
     await expect(noteText(page)).toHaveText("Globex gets a discount.");
+    expect(await page.evaluate(() => localStorage.getItem("waggle-waits"))).toBeNull();
 });
 
 test("an unsaved edit survives the end of a sign-in", async ({ page, api, dev, tenant }) => {

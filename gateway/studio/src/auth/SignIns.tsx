@@ -98,6 +98,12 @@ export function SignIns({ signOut }: { signOut: () => void }) {
                         “<bdi>{ending.client_name}</bdi>” loses its access within seconds. What it wrote is kept.
                     </p>
                     {ending.current && <p>This tab uses it, so you will be signed out.</p>}
+                    {!ending.current && ending.redirect_uri === new URL("studio/", BASE).href && (
+                        <p>
+                            Studio signs in again by itself in a browser that still knows you. For a lost or shared
+                            device, also end that browser’s sign-in here, or its session at your identity provider.
+                        </p>
+                    )}
                     {!ending.client_id && (
                         <p>
                             That browser then needs another device’s approval or a new invitation to sign in. Other apps

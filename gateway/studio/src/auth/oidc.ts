@@ -57,7 +57,7 @@ async function discover(provider: Provider) {
     return { server: await oauth.processDiscoveryResponse(issuer, response), options };
 }
 
-/** Set from a sign-out until the next click, so that no tab signs in by itself. */
+/** Set from a sign-out until a sign-in has worked, so that no tab signs in by itself. */
 const WAITS_KEY = "waggle-waits";
 /** Set from an attempt without a click until it works, so that a failure or the Back button ends at the form. */
 const TRIED_KEY = "waggle-tried";
@@ -94,7 +94,6 @@ export async function startSignIn(provider: Provider, invitation?: string): Prom
     // After a sign-out, somebody else may be at this browser. The gateway's page names the person, and lets another sign in.
     const showsPage = invitation ?? (isGateway(provider) && localStorage.getItem(WAITS_KEY));
     const url = await authorizationUrl(provider, showsPage ? "consent" : undefined);
-    localStorage.removeItem(WAITS_KEY);
     location.assign(invitation ? await consent(url, invitation) : url);
 }
 
@@ -171,6 +170,7 @@ export async function finishSignIn(): Promise<Tokens | undefined> {
             { ...options, additionalParameters: provider.resource ? { resource: provider.resource } : {} },
         );
         const issued = await oauth.processAuthorizationCodeResponse(server, client, response);
+        localStorage.removeItem(WAITS_KEY);
         return isGateway(provider) ? renewable(issued) : { access: issued.access_token };
     } catch (error) {
         if (error instanceof oauth.AuthorizationResponseError || error instanceof oauth.ResponseBodyError) {

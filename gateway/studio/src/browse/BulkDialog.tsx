@@ -67,8 +67,12 @@ export function BulkDialog({ action, memories, onClose }: Props) {
         } finally {
             setProgress(undefined);
             const undo = async () => {
-                if (action === "delete") await restoreEach(applied.toReversed());
-                else for (const id of applied) await patiently(() => reopen(id));
+                if (action === "delete") {
+                    changed(await restoreEach(applied.toReversed()));
+                    return;
+                }
+                for (const id of applied) await patiently(() => reopen(id));
+                changed(`Reopened ${countMemories(applied.length)}.`);
             };
             const message = `${done} ${countMemories(applied.length)}.${held ? ` ${held} wait for approval.` : ""}`;
             changed(message, applied.length && !withSources ? undo : undefined);

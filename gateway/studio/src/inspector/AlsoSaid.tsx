@@ -3,6 +3,7 @@ import { useCallback, useState } from "preact/hooks";
 import { PAGE_BUDGET, tool } from "../api/client.ts";
 import type { TurnHit } from "../api/types.ts";
 import { shortLabelOf, useMayWrite } from "../project/names.ts";
+import { UndoNote } from "../trash/UndoNote.tsx";
 import { useLoad } from "../ui/async.ts";
 import { formatDate, shorten } from "../ui/format.ts";
 import { ErrorNotice } from "../ui/states.tsx";
@@ -53,6 +54,7 @@ export function AlsoSaid({ id, text }: { id: string; text: string }) {
     return (
         <section class="stack" aria-label="Also said">
             <p>Your chats also say it. These messages stay unless you delete them too.</p>
+            <UndoNote projects={turns.map(({ project }) => project)} />
             <ul class="lines">
                 {turns.map((turn) => (
                     <li key={turn.turn_id}>

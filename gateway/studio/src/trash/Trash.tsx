@@ -157,10 +157,10 @@ export function Trash({
                     title={`Restore ${count(run.length, "note")}?`}
                     submit="Restore them"
                     onSubmit={async () => {
-                        await restoreEach(run.map(({ id }) => id));
+                        const outcome = await restoreEach(run.map(({ id }) => id));
                         setRun(undefined);
                         setCursors([]);
-                        changed(`Restored ${count(run.length, "note")}.`);
+                        changed(outcome);
                     }}
                     onClose={() => setRun(undefined)}
                 >

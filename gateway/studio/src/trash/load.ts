@@ -1,5 +1,6 @@
-import { ApiError, patiently, request } from "../api/client.ts";
+import { ApiError, hasStatus, patiently, request } from "../api/client.ts";
 import type { Schemas } from "../api/types.ts";
+import { count } from "../ui/format.ts";
 
 export type Item = Schemas["TrashItem"];
 export type Counts = Omit<Schemas["TrashCounts"], "next">;
@@ -68,17 +69,25 @@ export async function* takeOut(
     } while (after);
 }
 
-export async function restoreEach(ids: string[]): Promise<void> {
-    for (const id of ids) await patiently(() => request("POST", "api/trash/restore", { body: { id } }));
+/** Returns a message with the outcome. A note may be restored already, or its project may have no trash, which must not stop the others. */
+export async function restoreEach(ids: string[]): Promise<string> {
+    let missing = 0;
+    for (const id of ids) {
+        try {
+            await patiently(() => request("POST", "api/trash/restore", { body: { id } }));
+        } catch (error) {
+            if (!hasStatus(error, 404)) throw error;
+            missing++;
+        }
+    }
+    const restored = `Restored ${count(ids.length - missing, "note")}.`;
+    return missing ? `${restored} Not in the trash: ${count(missing, "note")}.` : restored;
 }
 
 /** The action that takes back a note's deletion, unless the project's trash is off. */
 export async function undoOf(id: string, project: string | undefined, report: (message: string) => void) {
     const days = await loadPeriod(project ?? "").catch(() => 0);
-    const undo = async () => {
-        await restoreEach([id]);
-        report("Restored.");
-    };
+    const undo = async () => report(await restoreEach([id]));
     return days ? undo : undefined;
 }
 

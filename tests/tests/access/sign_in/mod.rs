@@ -95,6 +95,17 @@ async fn studio_goes_straight_to_the_provider_and_asks_for_no_offline_access() -
     Ok(())
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn without_the_provider_the_error_page_leads_back_to_studio() -> Result<()> {
+    let (clock, mut tasks) = (Arc::default(), JoinSet::new());
+    let provider = Provider::start(&clock, &mut tasks).await?;
+    tasks.shutdown().await;
+    let site = Site::start(&clock, &settings_for(&provider)).await?;
+    let page = site.request_of_studio(&Browser::new(), "none").await?.text().await?;
+    assert!(page.contains("/studio/?error="), "{page}");
+    Ok(())
+}
+
 async fn me(site: &Site, tokens: &Value) -> Result<(u16, Value)> {
     site.get("/api/me", tokens["access_token"].as_str().context("an access token")?)
         .await

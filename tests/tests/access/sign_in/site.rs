@@ -243,6 +243,12 @@ impl Site {
 
     /// Where a request of this server's Studio leads, or `None` if it shows a page.
     pub(super) async fn open_studio(&self, browser: &Browser, prompt: &str) -> Result<Option<String>> {
+        let response = self.request_of_studio(browser, prompt).await?;
+        let location = response.headers().get("location");
+        Ok(location.map(|to| to.to_str()).transpose()?.map(str::to_owned))
+    }
+
+    pub(super) async fn request_of_studio(&self, browser: &Browser, prompt: &str) -> Result<reqwest::Response> {
         let found = self.get("/.well-known/oauth-authorization-server", "").await?.1;
         let studio = format!("{}/studio/", found["issuer"].as_str().context("an issuer")?);
         let query = format!(
@@ -251,9 +257,7 @@ impl Site {
         );
         let request = self.http.get(format!("{}/oauth/authorize?{query}", self.url));
         let cookies = Vec::from_iter(browser.values().cloned()).join("; ");
-        let response = request.header("cookie", cookies).send().await?;
-        let location = response.headers().get("location");
-        Ok(location.map(|to| to.to_str()).transpose()?.map(str::to_owned))
+        Ok(request.header("cookie", cookies).send().await?)
     }
 
     pub(super) async fn redeem(&self, code: &str) -> Result<Value> {
