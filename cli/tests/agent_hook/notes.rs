@@ -339,3 +339,25 @@ fn a_backlog_is_one_request_whose_notes_pass_the_usual_checks() {
     team.run(&["curate", "undo", "--project", "h.org/sea/port", "--session-id", "last"]);
     assert!(!team.briefing().contains(RULE));
 }
+
+#[test]
+fn a_backlog_notes_a_taste_as_a_preference() {
+    let team = Team::start("--episodes");
+    for number in 0..9 {
+        team.episode(
+            &format!("s{number}"),
+            &format!("Survey anchorage {number}"),
+            &[],
+            "Done.",
+        );
+    }
+    let (said, taste) = (
+        "Please keep your answers to me short",
+        "Keep answers to the user short.",
+    );
+    team.episode("last", said, &[], "I will.");
+    team.will_reply(&json!({"add": [note("preference", taste, said)]}));
+    let report = team.run(&["curate", "--preset", "claude-code"]);
+    assert!(report.contains("10 conversations: 1 memory added"), "{report}");
+    assert!(team.briefing().contains(taste));
+}

@@ -38,9 +38,13 @@ fn text<'a>(value: &'a Value, name: &str) -> &'a str {
     value[name].as_str().unwrap_or_default().trim()
 }
 
-fn is_new_rule_or_trap(add: &Value) -> bool {
+fn suits_a_digest(add: &Value) -> bool {
     let replaces_nothing = add["supersedes"].is_null() || add["supersedes"] == json!([]);
-    replaces_nothing && matches!(text(add, "kind").to_lowercase().as_str(), "rule" | "trap")
+    replaces_nothing
+        && matches!(
+            text(add, "kind").to_lowercase().as_str(),
+            "rule" | "preference" | "trap"
+        )
 }
 
 /// The beginnings of the longer words of a text in the Latin alphabet.
@@ -139,8 +143,8 @@ impl Batch {
                 let position = request.get(list).map_or(0, Vec::len);
                 let checked = match list {
                     _ if position == OPERATIONS_MAX => Err("there are too many operations"),
-                    _ if self.is_digest && (list != "add" || !is_new_rule_or_trap(operation)) => {
-                        Err("a digest only adds rules and traps")
+                    _ if self.is_digest && (list != "add" || !suits_a_digest(operation)) => {
+                        Err("a digest only adds rules, preferences and traps")
                     }
                     "add" => self
                         .addition(operation, &known)
