@@ -199,3 +199,14 @@ fn a_bold_header_below_a_remark_starts_its_table() {
         "{text}"
     );
 }
+
+#[test]
+fn a_table_that_is_bold_throughout_keeps_its_rows() {
+    let rows = "<tr><td><b>Opened</b><td><b>3/4/26</b><tr><td><b>Lead</b><td>\
+        <tr><td><b>Site</b><td><b>Harbour</b><tr><td><b>State</b><td><b>Late</b>";
+    let text = read("html", format!("<table>{rows}</table>")).text.replace("**", "");
+    assert!(
+        text.contains("| Lead | |") && text.contains("| Site | Harbour |"),
+        "{text}"
+    );
+}

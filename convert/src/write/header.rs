@@ -131,6 +131,9 @@ pub(super) fn count_titles(rows: &[Row]) -> usize {
 
 /// Makes one row of the header's rows.
 pub(super) fn join_header(rows: &mut Vec<Row>) {
+    // A form on a slide may be bold throughout, and its weight then says nothing about a header.
+    let has_plain_row = rows.iter().any(|row| is_wide(row) && !is_bold(row));
+    let is_bold = |row: &Row| has_plain_row && is_bold(row);
     let mut fullest = 0;
     for position in 1..HEADER_ROWS_MAX.min(rows.len().saturating_sub(1)) {
         let (above, row) = (&rows[position - 1], &rows[position]);
