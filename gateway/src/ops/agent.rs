@@ -212,7 +212,8 @@ pub(super) fn confirm(cx: &Context<'_>, mut result: Fitted) -> Fitted {
         lines.extend(teams.into_iter().filter_map(text));
     }
     if !elsewhere.is_empty() {
-        lines.push("These are in other projects. To supersede one, repeat this call with its project too:".to_owned());
+        let how = "To supersede one, repeat this call with its project too, which stores a second note there:";
+        lines.push(format!("These are in other projects. {how}"));
         lines.extend(elsewhere.into_iter().filter_map(text));
     }
     for line in retired.into_iter().filter_map(text) {

@@ -6,17 +6,17 @@ use waggle_domain::base::scope::name_key;
 /// Up to three known names that are near to a given one. An end user's is never suggested.
 pub fn similar_names(given: &str, known: impl Iterator<Item = String>) -> Vec<String> {
     let given_key = name_key(given);
-    // An unlisted name has become a personal project below its owner's.
-    let folder = person_of(&given_key).and(given_key.splitn(3, '/').nth(2));
+    let typed = as_typed(&given_key);
     let mut near: Vec<(usize, String)> = known
         .filter(|name| !name.is_empty() && !name_key(name).contains(&end_user_prefix("")))
         .filter_map(|name| {
             let key = name_key(&name);
-            let distance = edit_distance(&given_key, &key);
+            let spelled = as_typed(&key);
+            let distance = edit_distance(typed, spelled);
             let contained =
-                key.len() >= 3 && given_key.len() >= 3 && (key.contains(&given_key) || given_key.contains(&key));
-            let most = (given_key.chars().count().max(key.chars().count()) / 3).max(1);
-            if key != given_key && key.rsplit('/').next() == Some(folder.unwrap_or(&given_key)) {
+                spelled.len() >= 3 && typed.len() >= 3 && (spelled.contains(typed) || typed.contains(spelled));
+            let most = (typed.chars().count().max(spelled.chars().count()) / 3).max(1);
+            if key != given_key && (spelled == typed || key.rsplit('/').next() == Some(typed)) {
                 return Some((0, name));
             }
             (distance > 0 && (distance <= most || contained)).then_some((distance, name))
@@ -25,6 +25,11 @@ pub fn similar_names(given: &str, known: impl Iterator<Item = String>) -> Vec<St
     near.sort();
     near.truncate(3);
     near.into_iter().map(|(_, name)| name).collect()
+}
+
+/// An unlisted name has become a personal project below its owner's, whose prefix nobody has typed.
+fn as_typed(key: &str) -> &str {
+    person_of(key).and(key.splitn(3, '/').nth(2)).unwrap_or(key)
 }
 
 /// Levenshtein distance in characters, of at most the first 64 of each.
@@ -48,5 +53,16 @@ mod tests {
         assert_eq!(similar_names("wagle", known()), ["waggle"]);
         assert_eq!(similar_names("payment", known()), ["payments", "payment-api"]);
         assert!(similar_names("zebra", known()).is_empty());
+    }
+
+    #[test]
+    fn an_unlisted_name_is_compared_as_it_was_typed() {
+        let own = ".personal/0123456789abcdef0123";
+        let known = || ["sales".to_owned(), own.to_owned(), format!("{own}/garden")].into_iter();
+        assert_eq!(similar_names(&format!("{own}/sale"), known()), ["sales"]);
+        assert_eq!(
+            similar_names(&format!("{own}/gardn"), known()),
+            [format!("{own}/garden")]
+        );
     }
 }
