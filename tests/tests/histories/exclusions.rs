@@ -22,6 +22,8 @@ pub(crate) enum Exclusion {
     ServiceChangesKey,
     /// A note returns whose deletion hid words in another project, whose readers may be unable to read the note.
     UndoInAnotherProject,
+    /// A note is stored without a chat, just after one in which its writer said nearly the same. That chat counts as its source.
+    TwinBesideChat,
     /// Two projects that were joined are cleared with one call.
     JoinedProjectCleared,
 }

@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::exclusions::{Exclusion, exclude};
 use crate::history::{DoesNotApply, History, applies_if};
-use crate::model::{ADMIN, CROSSING, Fate, Form, Mark, Model, REMOTE, Statement, Who};
+use crate::model::{ADMIN, CROSSING, Fate, Form, Mark, Model, REMOTE, SERVICE, Statement, Who};
 use crate::step::Step;
 
 fn newest_batch(history: &History, who: Who) -> Result<u64> {
@@ -106,7 +106,11 @@ pub(super) fn delete_exchange(history: &mut History, step: &Step) -> Result<()> 
 
 pub(super) fn clear_session(history: &mut History, step: &Step) -> Result<()> {
     let said = history.target(step)?;
-    let arguments = json!({"session_id": said.item, "confirm": true});
+    let mut arguments = json!({"session_id": said.item, "confirm": true});
+    // The manual asks a confined key to name the project.
+    if step.who == SERVICE && history.model.confined_to.is_some() {
+        arguments["project"] = json!(history.name_of(step.who, said.home));
+    }
     to_trash(history, step.who, |history| {
         history.permitted(
             step.who,
