@@ -266,3 +266,15 @@ fn two_requests_to_forget_that_differ_in_one_word_are_both_hidden() -> Result<()
         6 finish by=Ana in=depot of=4
     ")
 }
+
+#[test]
+#[rustfmt::skip]
+fn a_note_is_replaced_in_a_project_that_began_with_imported_conversations() -> Result<()> {
+    holds(1, "
+        1 decide by=Ana in=depot
+        2 delete by=Bot in=shop of=1a
+        3 change_tenant by=Bot in=shop by-export
+        4 store by=Ben in=depot rule shared
+        5 replace by=Bot in=depot of=4a
+    ")
+}

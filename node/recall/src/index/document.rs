@@ -2,6 +2,7 @@
 
 use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::{Confidence, Kind, Role};
+use waggle_domain::base::scope::namespace_of;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::{facts, tags};
 use waggle_domain::graph::memory::{Memory, Vector};
@@ -67,7 +68,11 @@ impl Document {
     pub fn of_memory(memory: &Memory, from_turns: Vec<TurnId>, observed_at: Millis) -> Self {
         Self {
             item: Item::Memory(memory.id),
-            namespace: memory.namespace.clone(),
+            // In a project that began with an import of conversations alone, memories have none, and a key's rules would miss them.
+            namespace: match memory.namespace.is_empty() {
+                true => namespace_of(&memory.scope.project),
+                false => memory.namespace.clone(),
+            },
             project_key: memory.scope.project_key(),
             session: memory.scope.session_id.clone(),
             agent_key: memory.scope.agent_key(),

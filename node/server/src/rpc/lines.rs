@@ -159,7 +159,13 @@ pub(super) fn sentence_entries(engine: &Engine, rows: TenantRows<'_>, memory: &M
     };
     // Its turn may be older than a redaction rule.
     let is_clean = with_pass(engine, &rows.settings(), |pass| {
-        pass.text(&memory.namespace, "content", &mut sentence).is_ok() && pass.masked() == 0
+        pass.text(
+            &super::store_memory::namespace_of(&memory.scope.project),
+            "content",
+            &mut sentence,
+        )
+        .is_ok()
+            && pass.masked() == 0
     });
     let mut facts = LineFacts::default();
     facts.sentence = is_clean.then_some(sentence);

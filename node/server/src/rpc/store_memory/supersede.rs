@@ -70,7 +70,9 @@ pub(super) async fn checked(
         for id in ids {
             let is_here = |memory: &Memory| {
                 let key = memory.scope.project_key();
-                (key == project_key && memory.namespace == namespace) || other_keys.contains(&key)
+                // In a project that began with an import of conversations alone, memories have no namespace.
+                let is_in_namespace = memory.namespace == namespace || memory.namespace.is_empty();
+                (key == project_key && is_in_namespace) || other_keys.contains(&key)
             };
             let turn = || {
                 let turn = rows.turn_row(TurnId::from_bytes(id.bytes()));
