@@ -14,6 +14,8 @@ pub(crate) enum Exclusion {
     SectionLeftTrash,
     /// An erased section changes in a page that only another site has compared with it.
     ChangeInAnotherPage,
+    /// A file still has text that was erased before an export. The new tenant is then copied, or that text moves to another page and back.
+    ErasureBeforeExport,
     /// A file changes beside a sentence that somebody has deleted or asked to forget.
     FileOverrulesDeletion,
     /// A restart or an erasure comes between a deletion or private note, and the recording of the exchange that asked for it.

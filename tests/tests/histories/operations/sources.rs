@@ -283,6 +283,10 @@ fn change_page_with(history: &mut History, step: &Step, options: &str) -> Result
         Exclusion::ChangeInAnotherPage,
         changes_erased_row && was_moved_elsewhere,
     )?;
+    exclude(
+        Exclusion::ErasureBeforeExport,
+        step.has("move-section") && old.has(Fate::Erased) && history.tenant != "dev",
+    )?;
     let new_page = format!("page-{}.md", step.number);
     if step.has("rewrite") {
         folder.0[position].statement = history.invent('a', Form::Section, old.home, step.who);

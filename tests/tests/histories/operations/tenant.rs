@@ -87,6 +87,16 @@ pub(super) fn roll_back(history: &mut History, _: &Step) -> Result<()> {
             return;
         };
         let since = std::mem::replace(&mut statement.marks, then.marks.clone());
+        // Its file has brought it again since the backup, and the manual sends what was added to the trash.
+        if statement.form == Form::Section && since.iter().any(|mark| mark.doubt.is_some()) {
+            statement.doubt_marks(
+                &[Fate::Expired],
+                "a rollback trashes what was imported after its backup",
+            );
+            for mark in statement.marks.iter_mut().filter(|mark| mark.fate == Fate::Cleared) {
+                mark.is_purged = false;
+            }
+        }
         // A rollback does not refill the trash, so a section that had left its source starts again from its file.
         for mark in statement.marks.iter_mut().filter(|mark| mark.fate == Fate::Cleared) {
             mark.step = gone.step;
@@ -121,6 +131,12 @@ pub(super) fn change_tenant(history: &mut History, step: &Step) -> Result<()> {
     applies_if(step.has("by-backup") || history.model.confined_to.is_none())?;
     // An export has no settings, so two joined projects would be two again.
     applies_if(step.has("by-backup") || !history.is_joined)?;
+    let is_erased_section = |one: &Statement| one.form == Form::Section && one.has(Fate::Erased);
+    let copies_a_copy = step.has("by-backup") && history.tenant != "dev";
+    exclude(
+        Exclusion::ErasureBeforeExport,
+        copies_a_copy && history.model.statements.iter().any(is_erased_section),
+    )?;
     conversations::finish_all(history)?;
     let tenant = format!("copy-{}", step.number);
     let mut file = None;
