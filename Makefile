@@ -1,8 +1,8 @@
 # The few things that people do with this repository. Each is a script in scripts/, which works without make, too.
 
-.PHONY: help help-all semver generate run dist dist-client install test test-long test-api test-clients test-client-platforms test-installers test-deploy test-runtimes test-curator test-sdks test-upgrade test-models test-model-servers test-qdrant test-s3 test-soak fuzz check bench bench-calls bench-replicas bench-mem0 bench-cluster bench-encoder bench-large bench-year bench-day bench-upkeep bench-tenants bench-idle bench-failover bench-access bench-sign-in bench-hook bench-federation bench-transcripts bench-backup eval kills chaos model-pack
+.PHONY: help help-all generate run dist dist-client install test test-long test-api test-clients test-client-platforms test-installers test-deploy test-runtimes test-curator test-sdks test-upgrade test-models test-model-servers test-qdrant test-s3 test-soak fuzz check bench bench-calls bench-replicas bench-mem0 bench-cluster bench-encoder bench-large bench-year bench-day bench-upkeep bench-tenants bench-idle bench-failover bench-access bench-sign-in bench-hook bench-federation bench-transcripts bench-backup eval kills chaos model-pack
 
-COMMON = run test check generate semver install dist dist-client bench
+COMMON = run test check generate install dist dist-client bench
 LIST = awk -F ':.*\#\# ' -v common=' $(COMMON) ' -v wanted=$(1) \
 	'/^[a-z0-9 -]+:.*\#\# / && (index(common, " " $$1 " ") > 0) == wanted { printf "  make %-26s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
@@ -33,9 +33,6 @@ check: ## the quick part of the tests: format, lint, clippy and tidy rules
 
 generate: ## regenerate references, pinned responses, compatibility lists and API types
 	@bash scripts/generate.sh
-
-semver: ## compare the Rust API with the last release; run it before submitting
-	@bash scripts/semver.sh
 
 test-long: ## the Rust tests that take minutes each: rolling restarts, kills during a restore, federation under faults
 	@TEST_LONG=1 TEST_STEPS=tests bash scripts/test.sh

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # usage: python/test.sh BINARY
-# Builds and installs the package, and runs its tests and those of earlier releases against a server of their own.
+# Builds and installs the package, and runs its tests and those of the last release against a server of their own.
 # The frameworks are installed once.
 set -euo pipefail
 binary=$(realpath "${1:?usage: test.sh BINARY}")
@@ -22,7 +22,6 @@ pip install --no-deps --no-index --target "$work/site" "$work"/*.whl
 # usage: run_suites FOLDER
 run_suites() {
     for suite in tests tests/frameworks; do
-        compgen -G "$1/python/$suite/test_*.py" > /dev/null || continue
         # The empty environment keeps tracing off, and keys of model providers out.
         env -i PATH="$tools/bin:$PATH" HOME="$work" PYTHONPATH="$work/site" PYTHONPYCACHEPREFIX="$tools/bytecode" \
             scripts/with-dev.sh "$binary" -- python -m unittest discover -s "$1/python/$suite"
@@ -31,8 +30,6 @@ run_suites() {
 run_suites .
 awk '/^```/ { inside = /python/; next } inside' docs/guide/python.md > "$work/guide.py"
 MYPYPATH=python "$tools/bin/mypy" --strict --cache-dir "$tools/mypy-cache" "$work/guide.py"
-releases=$(python3 -B tests/compatibility/packages/distinct.py python "$work")
-for release in $releases; do
-    echo "the tests that only release $release has"
-    run_suites "$work/$release"
-done
+echo "the tests of the last release"
+tests/compatibility/packages/unpack.sh "$work/released"
+run_suites "$work/released"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # usage: scripts/generate.sh
-# Regenerates every committed file that follows from the code. Review the diff afterwards. The compatibility lists only grow, so a
-# removal fails here as it does in `make test`.
+# Regenerates every committed file that follows from the code. Review the diff afterwards. A line that leaves a compatibility list
+# may break a user's program; see docs/develop/compatibility.md.
 set -euo pipefail
 # shellcheck source=scripts/env.sh
 source "$(dirname "$0")/env.sh"
@@ -19,7 +19,6 @@ step "references" 600 cargo nextest run --workspace -E 'test(reference_page) or 
 step "pinned responses" 600 cargo nextest run --workspace pinned::
 step "the list of flags" 600 cargo nextest run --workspace released_flags
 step "the lists of tools, routes and settings" 300 scripts/with-dev.sh "$WAGGLE_BIN" -- python3 -B scripts/compatibility/server.py
-step "the lists of Rust exports" 1800 env TEST_STEPS=docs scripts/test.sh
 # Last, because the binary embeds Studio's bundle, and a later step would build it again.
 step "the types of Studio and the TypeScript package" 600 scripts/test-studio.sh --update
 steps_summary

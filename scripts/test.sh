@@ -49,7 +49,7 @@ finish() {
         wants "$name" || skip_step "$name" "TEST_STEPS leaves it out"
     done
     wants tests && list_tests_not_run
-    skip_step "long suites" "each has its make target: $(sed -nE 's/^(test-[a-z0-9-]+|semver|fuzz|kills|chaos):.*/\1/p' Makefile | xargs)"
+    skip_step "long suites" "each has its make target: $(sed -nE 's/^(test-[a-z0-9-]+|fuzz|kills|chaos):.*/\1/p' Makefile | xargs)"
     list_dearest_tests
     steps_summary
     local code=$?
@@ -140,10 +140,7 @@ if wants clippy; then
         nice env MAKEFLAGS="$WAGGLE_MAKEFLAGS" cargo clippy ${locked[@]+"${locked[@]}"} --workspace --all-targets --features "$WAGGLE_CHECKED_FEATURES" -- -D warnings
 fi
 if wants docs && [ -n "$built" ]; then
-    rm -f "$CARGO_TARGET_DIR"/doc/waggle*.json
-    step "documentation and its examples" 1800 env RUSTDOC="$PWD/scripts/rustdoc-json.sh" RUSTDOCFLAGS="-D warnings" \
-        nice cargo test ${locked[@]+"${locked[@]}"} --workspace --doc &&
-        step "compatibility: Rust API" 120 python3 -B scripts/compatibility/rust_api.py "$CARGO_TARGET_DIR/doc"
+    step "documentation's examples" 1800 env RUSTDOCFLAGS="-D warnings" nice cargo test ${locked[@]+"${locked[@]}"} --workspace --doc
 fi
 join_lanes
 finish

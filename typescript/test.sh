@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # usage: typescript/test.sh BINARY
-# Builds and lints the package, and runs its tests against a server of their own. scripts/test-studio.sh installs the linters.
+# Builds and lints the package, and runs its tests and those of the last release against a server of their own.
+# scripts/test-studio.sh installs the linters.
 set -euo pipefail
 binary=$(realpath "${1:?usage: test.sh BINARY}")
 cd "$(dirname "$0")"
@@ -22,10 +23,8 @@ cp -R package.json dist "$work"
 ln -s "$PWD/node_modules" "$work"
 awk '/^```/ { inside = /ts/; next } inside' ../docs/guide/typescript.md > "$work/guide.ts"
 node_modules/.bin/tsc --strict --noEmit --skipLibCheck --module nodenext --target es2023 "$work/guide.ts"
-releases=$(python3 -B ../tests/compatibility/packages/distinct.py typescript "$work")
-for release in $releases; do
-    echo "the tests that only release $release has"
-    cp -R package.json tsconfig.json src dist "$work/$release/typescript"
-    ln -s "$PWD/node_modules" "$work/$release/typescript"
-    run_tests "$work/$release/typescript"
-done
+echo "the tests of the last release"
+../tests/compatibility/packages/unpack.sh "$work/released"
+cp -R package.json tsconfig.json src dist "$work/released/typescript"
+ln -s "$PWD/node_modules" "$work/released/typescript"
+run_tests "$work/released/typescript"

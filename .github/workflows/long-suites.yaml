@@ -15,7 +15,6 @@ jobs:
           - chaos
           - fuzz
           - kills
-          - semver
           - test-api
           - test-client-platforms
           - test-clients

@@ -20,7 +20,7 @@ jobs:
     permissions: { contents: read }
     steps:
       - uses: actions/checkout@v7
-        with: { persist-credentials: false, fetch-depth: 0 }
+        with: { persist-credentials: false }
       - run: scripts/ci/test.sh
 
   client:

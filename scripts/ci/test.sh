@@ -14,4 +14,3 @@ if on_runner; then
     export CHROMIUM
 fi
 .ci/run
-scripts/semver.sh

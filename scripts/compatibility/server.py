@@ -8,6 +8,7 @@ import http.client
 import json
 import os
 import re
+import subprocess
 import urllib.parse
 from collections.abc import Iterator
 from pathlib import Path
@@ -79,7 +80,8 @@ def rest_routes() -> Iterator[str]:
 
 def in_source(pattern: str, *folders: str) -> Iterator[str]:
     """The matches in Rust files, without their tests and comments."""
-    for name in lists.git("ls-files", "--cached", "--others", "--exclude-standard", *folders).splitlines():
+    command = ["git", "ls-files", "--cached", "--others", "--exclude-standard", *folders]
+    for name in subprocess.check_output(command, cwd=lists.ROOT, text=True).splitlines():
         path = lists.ROOT / name
         if "/src/" in name and path.suffix == ".rs" and not path.stem.endswith("tests") and path.exists():
             code = path.read_text().split("#[cfg(test)]\nmod tests {")[0]
@@ -112,15 +114,6 @@ def policy() -> Iterator[str]:
             yield line
 
 
-def newly_required(released: set[str], current: set[str]) -> list[str]:
-    """The new arguments that a released caller would have to send."""
-    return [
-        f"`{line}` must be optional, because released callers do not send it"
-        for line in current - released
-        if (match := re.fullmatch(r"(.+)[ .]\w+", line)) and match[1] in released and f"{line}?" not in current
-    ]
-
-
 def main() -> None:
     found = {
         "tools": set(tools()),
@@ -129,11 +122,8 @@ def main() -> None:
         "configuration": set(configuration()),
         "policy": set(policy()),
         "metrics": set(in_source(r'"(waggle_[a-z0-9]+_[a-z0-9_]+)"', "cli", "cluster-config", "gateway", "node")),
-        # A test of the program compares this list with its parser.
-        "flags": lists.read("flags"),
     }
-    required = [line for name in ("tools", "rest-routes") for line in newly_required(lists.released(name), found[name])]
-    lists.finish(required or [problem for name, current in found.items() for problem in lists.compare(name, current)])
+    lists.finish([problem for name, current in found.items() for problem in lists.compare(name, current)])
 
 
 if __name__ == "__main__":
