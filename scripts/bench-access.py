@@ -74,6 +74,7 @@ class Server:
     def tenant(self, tenant: str, **options: object) -> str:
         """Creates a tenant and returns an unlimited key."""
         self.admin("/api/admin/tenants", {"tenant_id": tenant})
+        self.admin(f"/api/admin/projects?tenant_id={tenant}", {"changes": [{"action": "add", "name": "*"}], "confirm": True})
         return self.key(tenant, unlimited=True, **options)
 
     def resident_mib(self) -> float:

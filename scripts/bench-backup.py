@@ -129,7 +129,7 @@ class Cluster:
         return self.create_key("bench")
 
     def create_key(self, tenant: str) -> Path:
-        key = self.workspace.run(f"key create --tenant-id {tenant} --name bench --json {self.admin}").json()
+        key = self.workspace.run(f"key create --tenant-id {tenant} --name bench --service --json {self.admin}").json()
         file = self.workspace.folder / f"{self.name}-{tenant}.key"
         file.touch(mode=0o600)
         file.write_text(key["raw_api_key"])

@@ -41,7 +41,7 @@ fn fault(program: &Command, invocation: &str) -> Option<String> {
     let mut command = program;
     let words = invocation
         .split_whitespace()
-        .map(|word| word.trim_matches(['[', ']', ',']));
+        .map(|word| word.trim_matches(['[', ']', ',', '\'']));
     for word in words.take_while(|word| !word.starts_with(['|', '#', '>', '&', ';']) && *word != "--") {
         if let Some(flag) = word.strip_prefix("--").and_then(|flag| flag.split('=').next()) {
             let has = |arg: &clap::Arg| {

@@ -212,7 +212,9 @@ fn main() -> ExitCode {
         Command::Completions(args) => commands::manual::completions(&args, Cli::command()),
         Command::ManPages(args) => commands::manual::man_pages(&args, Cli::command()),
         Command::CreateTenant(args) => with_plain_exit(commands::tenant::run(commands::tenant::Verb::Create(args))),
-        Command::CreateApiKey(args) => with_plain_exit(client::key::run(client::key::Verb::Create(args))),
+        Command::CreateApiKey(args) => {
+            with_plain_exit(client::key::run(client::key::Verb::Create(args.for_a_service())))
+        }
         Command::ListApiKeys(args) => with_plain_exit(client::key::run(client::key::Verb::List(args))),
         Command::RevokeApiKey(args) => with_plain_exit(client::key::run(client::key::Verb::Revoke(args))),
         Command::RetentionStatus(args) => with_plain_exit(run_as_json(&commands::retention::Verb::Status(args))),

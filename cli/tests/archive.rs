@@ -318,7 +318,7 @@ fn a_new_team_masks_credentials_and_a_restart_keeps_its_choice() -> Result<()> {
     let token = format!("ghp_{}", "a1B2".repeat(9));
     let team = machine.start("data")?;
     team.agent(&format!("memory add first:{token}"))?;
-    fs::write(machine.path("policy.toml"), "")?;
+    fs::write(machine.path("policy.toml"), "[redaction]\nmask = []\n")?;
     team.operator("policy apply policy.toml")?;
     team.stop()?;
     let team = machine.start("data")?;

@@ -135,14 +135,11 @@ fn records_of_other_products_are_updated_and_kept_apart() {
         let record = json!({"id": "1", "memory": format!("Lives in {city}"), "user_id": "u7", "created_at": dates.0, "updated_at": dates.1});
         write(home, "mem0.json", json!({"results": [record]}).to_string());
         succeed(home, &["import", "mem0.json", "--project", "p", "--json"]);
-        assert_eq!(contents(home, "p"), [format!("u7: Lives in {expected}")]);
+        assert_eq!(contents(home, "p/users/u7"), [format!("Lives in {expected}")]);
     }
     let records = json!([{"memory": "Keeps bees", "user_id": "u8"}, {"memory": "Keeps hens", "user_id": "U8"}]);
     write(home, "users.json", records.to_string());
-    succeed(
-        home,
-        &["import", "users.json", "--project", "app", "--per-user", "--json"],
-    );
+    succeed(home, &["import", "users.json", "--project", "app", "--json"]);
     assert_eq!(contents(home, "app/users/u8"), ["Keeps bees"]);
 
     write(

@@ -206,7 +206,7 @@ pub(crate) struct ContextLine {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Me {
-    pub(crate) repositories: Option<Vec<String>>,
+    pub(crate) repositories: Vec<String>,
     pub(crate) repository_aliases: Vec<String>,
     pub(crate) author: String,
     pub(crate) other_authors: Vec<String>,

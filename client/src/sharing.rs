@@ -22,30 +22,25 @@ pub(crate) fn sends_only_listed() -> bool {
     variable_text("WAGGLE_ONLY_LISTED").is_some_and(|value| !matches!(value.as_str(), "off" | "false" | "0"))
 }
 
-/// Without a list, every repository counts as listed, and no other folder does.
+/// `*` covers a folder that is no repository only for an unclaimed key, such as that of `waggle dev`, and only if it sends everything.
 pub(crate) fn is_listed(me: &Me, project: &str, is_repository: bool) -> bool {
     let list = Repositories::new(me.repositories.clone(), me.repository_aliases.clone());
-    is_repository && list.admits(list.resolve(project))
+    if is_repository {
+        return list.admits(list.resolve(project));
+    }
+    me.kind == "unclaimed" && me.repositories.iter().any(|entry| entry == "*") && !sends_only_listed()
 }
 
 /// Where colleagues can read a conversation.
 pub(crate) fn describe(me: &Me) -> String {
-    match (&me.repositories, &me.personal_project) {
-        (None, _) => {
-            "your organisation lists no repositories, so every repository is shared, also a side project".to_owned()
-        }
-        (Some(list), personal) => format!(
-            "only these repositories are shared: {}; any other conversation is {}",
-            if list.is_empty() {
-                "none".to_owned()
-            } else {
-                list.join(", ")
-            },
-            if personal.is_some() {
-                "personal"
-            } else {
-                "refused, unless this is a service's key"
-            },
-        ),
-    }
+    let shared = if me.repositories.is_empty() {
+        "no repository is shared until an administrator runs `waggle project add`".to_owned()
+    } else {
+        format!("only these repositories are shared: {}", me.repositories.join(", "))
+    };
+    let elsewhere = match me.personal_project {
+        Some(_) => "personal",
+        None => "not recorded, because the key has no personal memory; `waggle whoami` says why",
+    };
+    format!("{shared}; any other conversation is {elsewhere}")
 }

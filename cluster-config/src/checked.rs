@@ -85,6 +85,7 @@ pub struct GatewayConfig {
     environment: String,
     follower_reads: FollowerReads,
     tenant_admin: bool,
+    backup: BackupChoice,
     leave_time: Duration,
     idle_time: Duration,
     limits: CallLimits,
@@ -178,7 +179,16 @@ impl NodeConfig {
     }
 }
 
-getters!(GatewayConfig { tenant_admin: bool, follower_reads: FollowerReads, listen: SocketAddr, admin_listen: SocketAddr, leave_time: Duration, idle_time: Duration;
+/// What an operator has decided about backups.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum BackupChoice {
+    #[default]
+    Scheduled,
+    None,
+    Undecided,
+}
+
+getters!(GatewayConfig { backup: BackupChoice, tenant_admin: bool, follower_reads: FollowerReads, listen: SocketAddr, admin_listen: SocketAddr, leave_time: Duration, idle_time: Duration;
     environment: str, public_url: str, public_hosts: [String], allowed_origins: [String], nodes: [NodeAddress], pepper_file: Path, cluster_secret_file: Path,
     limits: CallLimits, tls: TlsFiles, log: LogConfig });
 getters!(NodeConfig { ; metrics: MetricsConfig });
@@ -327,6 +337,11 @@ pub fn gateway(raw: &Raw) -> Result<GatewayConfig, Problems> {
             "always" => FollowerReads::Always,
             "never" => FollowerReads::Never,
             _ => FollowerReads::Busy,
+        },
+        backup: match reader.text("gateway.backup").as_str() {
+            "none" => BackupChoice::None,
+            "undecided" => BackupChoice::Undecided,
+            _ => BackupChoice::Scheduled,
         },
         tenant_admin: reader.text("gateway.tenant_admin") == "on",
         leave_time: reader.time("gateway.leave_time"),

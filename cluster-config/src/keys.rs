@@ -204,6 +204,8 @@ pub const ALL: &[Key] = &[
         "Second part of new API keys, as in `wg_prod_...`: lower-case letters and digits."),
     key("gateway.follower_reads", GATEWAY, Kind::Word(&["busy", "always", "never"]), Default::Text("busy"),
         "Which tenants' recalls are spread over all replicas. Reads stay linearizable, and each replica loads the tenant's index."),
+    key("gateway.backup", GATEWAY, Kind::Word(&["scheduled", "none", "undecided"]), Default::Text("scheduled"),
+        "Whether backups are expected. With `none`, no condition asks for one. With `undecided`, `backup_missing` is critical until the first. `waggle standalone` and Helm set it."),
     key("gateway.tenant_admin", GATEWAY, Kind::Word(&["off", "on"]), Default::Text("off"),
         "`on`: a tenant's administrators can invite, promote, remove, erase and list repositories at gateway.listen too."),
     key("gateway.public_hosts", GATEWAY, Kind::List, Default::Nothing,

@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use toml::{Table, Value};
 use waggle_domain::cluster::placement::repair::is_in_place;
-use waggle_domain::governance::policy::{Pattern, Policies, Policy};
+use waggle_domain::governance::policy::{Pattern, Policies, Policy, RuleNames};
 use waggle_domain::governance::projects::PROJECTS_MAX;
-use waggle_domain::governance::repositories;
+use waggle_domain::governance::{approval, redaction, repositories};
 use waggle_domain::graph::transcript::settings;
 
 /// The largest policy file. As a JSON string it fits in the body of an admin request.
@@ -19,6 +19,8 @@ const OTHER_TEXT_BYTES_MAX: usize = 30 << 10;
 const LIST_ITEMS_MAX: usize = 64;
 const LIST_ITEM_BYTES_MAX: usize = 1_024;
 const TEN_YEARS: i64 = 315_360_000;
+/// The sections whose removal would let more be read, stored or lost.
+const PROTECTIONS: [&str; 4] = [redaction::SECTION, approval::SECTION, repositories::SECTION, "trash"];
 /// Keys under this prefix apply to the whole cluster.
 const SWEEP: &str = "transcripts.sweep.";
 
@@ -94,10 +96,6 @@ pub const SECTIONS: &[Section] = &[
         ],
     },
     Section {
-        name: "users",
-        keys: &[Key::new("refuse_other_case", Kind::Flag)],
-    },
-    Section {
         name: "repair",
         keys: &[Key::new("paused", Kind::Flag), Key::new("in_place", Kind::Flag)],
     },
@@ -106,7 +104,7 @@ pub const SECTIONS: &[Section] = &[
         keys: &[Key::new("enabled", Kind::Flag)],
     },
     Section {
-        name: waggle_domain::governance::approval::SECTION,
+        name: approval::SECTION,
         keys: &[Key::new("hold", Kind::Flag)],
     },
 ];
@@ -127,13 +125,25 @@ pub struct PolicyFile {
 }
 
 impl PolicyFile {
-    /// Replaces what an earlier file set, and keeps other settings such as share rules.
+    /// Replaces what an earlier file set, except for the sections that [`Self::kept_in`] names. Other settings, such as share rules, stay.
     pub fn apply_to(&self, policy: &mut Policy) {
-        let is_foreign = |name: &str| SECTIONS.iter().all(|known| name.split('.').next() != Some(known.name));
-        policy.settings.retain(|name, _| is_foreign(name));
-        policy.texts.retain(|name, _| is_foreign(name));
+        let kept = self.kept_in(policy);
+        let is_kept = |name: &str| {
+            let section = name.split('.').next().unwrap_or_default();
+            kept.contains(&section) || SECTIONS.iter().all(|known| known.name != section)
+        };
+        policy.settings.retain(|name, _| is_kept(name));
+        policy
+            .texts
+            .retain(|name, _| is_kept(name) || name == repositories::SHARED);
         policy.settings.extend(self.policy.settings.clone());
         policy.texts.extend(self.policy.texts.clone());
+    }
+
+    /// The protecting sections that a policy has and this file omits. Only a file that has such a section changes it.
+    pub fn kept_in(&self, policy: &Policy) -> Vec<&'static str> {
+        let is_omitted = |section: &&str| policy.has_section(section) && !self.policy.has_section(section);
+        PROTECTIONS.into_iter().filter(is_omitted).collect()
     }
 
     /// Installs the `[transcripts]` section of a server's configuration. Returns false, and changes nothing, if the policy has
@@ -231,7 +241,7 @@ impl Parser {
         self.file.policy.set(section.name, Pattern::document(), Some(1));
         for (key, value) in table {
             match (key.as_str(), value) {
-                ("namespaces", _) if [repositories::SECTION, "users"].contains(&section.name) => {
+                ("namespaces", _) if section.name == repositories::SECTION => {
                     self.problems.push(format!(
                         "[{}] applies to the whole tenant, and has no namespaces",
                         section.name
@@ -394,8 +404,9 @@ pub struct Explained {
     pub source: String,
 }
 
-/// Every setting for a namespace, with where its value comes from.
-pub fn explain(policies: &Policies, namespace: &str) -> Vec<Explained> {
+/// Every setting for a project, with where its value comes from. A rule that restricts comes again for each other name that it covers.
+pub fn explain(policies: &Policies, names: &RuleNames) -> Vec<Explained> {
+    let namespace = &names.namespace;
     let mut all = Vec::new();
     for section in SECTIONS {
         for key in section.keys {
@@ -414,17 +425,36 @@ pub fn explain(policies: &Policies, namespace: &str) -> Vec<Explained> {
             let (value, source) = found.unwrap_or_else(|| {
                 let default = settings::ALL.into_iter().find(|setting| setting.name == name);
                 let value = match key.kind {
-                    _ if section.name == "trash" => "14 # 0 for a tenant from before release 0.2".to_owned(),
-                    _ if name == "users.refuse_other_case" => {
-                        "true # false for a tenant from before release 0.3".to_owned()
-                    }
+                    _ if section.name == "trash" => "14".to_owned(),
+                    _ if name == settings::TTL.name => "0 # nothing ages".to_owned(),
+                    _ if name == redaction::Action::Mask.setting() => list_text(&[redaction::CREDENTIALS.to_owned()]),
                     _ if name == "repair.in_place" => is_in_place(&policies.cluster).to_string(),
                     Kind::Texts(_) => list_text(&[]),
                     kind => number_text(kind, default.map_or(0, |setting| setting.default)),
                 };
                 (value, "default".to_owned())
             });
+            let restricts = [redaction::SECTION, approval::SECTION].contains(&section.name);
+            let mut further = Vec::new();
+            for other in names.others.iter().filter(|_| restricts) {
+                let find = |owner: &str, policy: &Policy| {
+                    let number = policy
+                        .find_number_by_name(&name, other)
+                        .map(|(pattern, number)| (pattern, number_text(key.kind, *number)));
+                    let list = policy
+                        .find_texts_by_name(&name, other)
+                        .map(|(pattern, items)| (pattern, list_text(items)));
+                    number.or(list).map(|(pattern, value)| Explained {
+                        name: name.clone(),
+                        value,
+                        source: format!("{owner} {}", header(section, pattern)),
+                    })
+                };
+                further.extend(find("tenant", &policies.tenant).or_else(|| find("cluster", &policies.cluster)));
+            }
+            further.retain(|one| one.source != source);
             all.push(Explained { name, value, source });
+            all.extend(further);
         }
     }
     all

@@ -1,12 +1,16 @@
 //! Reads a web page's own content, without its site's navigation.
 
 mod css;
+mod hidden;
 mod tables;
+
+use std::collections::HashSet;
+use std::rc::Rc;
 
 use anydoc::model::{Block, Document, ImageSource, Inline, LinkTarget, List, ListItem, MarkerKind, Style};
 use html5ever::tendril::TendrilSink as _;
 use html5ever::{ParseOpts, parse_document};
-use markup5ever_rcdom::{Handle, NodeData, RcDom};
+use markup5ever_rcdom::{Handle, Node, NodeData, RcDom};
 
 use crate::report::{DEPTH_MAX, Error, Report};
 use crate::styles::{Look, Position};
@@ -100,6 +104,7 @@ pub(crate) fn read(text: &str, title: &mut String, report: &mut Report) -> Resul
     }
     let mut reader = Reader {
         classes: css::Classes::default(),
+        hidden: HashSet::new(),
         places: 0,
         report,
     };
@@ -108,6 +113,7 @@ pub(crate) fn read(text: &str, title: &mut String, report: &mut Report) -> Resul
             reader.classes.add(&text_of(sheet));
         }
     }
+    reader.hidden = hidden::elements(&nodes, &reader.classes.display_rules)?;
     let blocks = reader.inside(&content(&nodes).unwrap_or(&tree.document).clone(), &Context::default())?;
     Ok(Document {
         blocks,
@@ -228,6 +234,8 @@ fn joined(blocks: Vec<Block>) -> Vec<Inline> {
 
 struct Reader<'a> {
     classes: css::Classes,
+    /// By selectors other than one class.
+    hidden: HashSet<*const Node>,
     /// In all tables so far.
     places: usize,
     report: &'a mut Report,
@@ -242,7 +250,11 @@ impl Reader<'_> {
             return None;
         }
         let classes = attribute(node, "class").unwrap_or_default();
-        let mut look = css::look(&attribute(node, "style").unwrap_or_default()).over(&self.classes.look(tag, &classes));
+        let mut of_sheets = self.classes.look(tag, &classes);
+        if self.hidden.contains(&Rc::as_ptr(node)) || tag == "private" {
+            of_sheets.is_hidden = Some(true);
+        }
+        let mut look = css::look(&attribute(node, "style").unwrap_or_default()).over(&of_sheets);
         let is_closed = tag == "dialog" && attribute(node, "open").is_none();
         let has_hidden = attribute(node, "hidden").is_some_and(|value| value != "until-found");
         // A script shows a body that waits for it.

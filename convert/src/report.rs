@@ -48,6 +48,10 @@ pub enum Error {
     Swollen,
     #[error("has elements that are nested more than {DEPTH_MAX} deep")]
     TooDeep,
+    #[error(
+        "may hide text by the CSS selector {0:?}, which cannot be evaluated; print the page to PDF, and import that"
+    )]
+    UnknownSelector(String),
     #[error("has too much text or too many cells; split it")]
     TooLong,
 }

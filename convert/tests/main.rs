@@ -146,6 +146,35 @@ fn a_web_page_is_read_without_its_site() {
 }
 
 #[test]
+fn text_that_a_selector_hides_is_left_out_or_refuses_the_page() {
+    let page = |style: &str| {
+        let body = "<p>Shown<div id=old class=box><p data-x=1>SECRET</p></div><ul><li>Open<li class=later>Too</ul>";
+        format!("<style>{style}</style>{body}")
+    };
+    for style in [
+        "#old{display:none}",
+        ".box p{visibility:hidden}",
+        "div > p{display:none}",
+        "[data-x='1']{display:none}",
+        "p + div{display:none}",
+        "@media screen{#old{display:none}}",
+        "@layer base{.box{display:none}}",
+        "body > div, body > ul{display:none} ul:first-child, html ul{display:block}",
+    ] {
+        let text = read("html", page(style)).text;
+        assert!(text.contains("Shown") && text.contains("Too"), "{style}: {text}");
+    }
+    for style in ["@media print{#old{display:none}}", "#old:hover{display:none}"] {
+        let text = convert("html", page(style).as_bytes()).expect("a page").text;
+        assert!(text.contains("SECRET"), "{style}");
+    }
+    for style in [":is(#old){display:none}", "li:nth-child(2){display:none}"] {
+        let refused = convert("html", page(style).as_bytes());
+        assert!(matches!(refused, Err(Error::UnknownSelector(_))), "{style}");
+    }
+}
+
+#[test]
 fn a_repeated_header_starts_a_table_and_a_tall_one_is_joined() {
     let form = "<table><tr><td><b>Policy</b><td><b>Answer</b><tr><td>Is there one?<td>Yes\
         <tr><td><b>Tools</b><td><b>Answer</b><tr><td>Any scanner?<td>No<tr><td><b>Total</b><td><b>1</b></table>";

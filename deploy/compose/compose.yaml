@@ -30,11 +30,24 @@ services:
     pull_policy: build
     build: { context: ../.., dockerfile: deploy/Containerfile }
     entrypoint: [sh, -ec]
+    # It also notes the choice of a backup, so that the gateway needs none of the credentials in backup.env.
     command:
-      - >-
-        umask 077; test -s /var/lib/waggle-seed/seed ||
-        head -c 32 /dev/urandom | base64 > /var/lib/waggle-seed/seed
-    volumes: [seed:/var/lib/waggle-seed]
+      - |
+        umask 077
+        cd /var/lib/waggle-seed
+        choice=undecided
+        if [ "$$BACKUP_TO" = none ]; then
+          choice=none
+        elif [ -n "$$BACKUP_TO" ] || [ -n "$$(ls /var/lib/waggle-backups)" ]; then
+          choice=scheduled
+        elif [ ! -s seed ]; then
+          echo "set BACKUP_TO in backup.env to s3://BUCKET/PREFIX, to /var/lib/waggle-backups or to none" >&2
+          exit 2
+        fi
+        echo "$$choice" > backup
+        test -s seed || head -c 32 /dev/urandom | base64 > seed
+    env_file: [{ path: backup.env, required: false }]
+    volumes: [seed:/var/lib/waggle-seed, backups:/var/lib/waggle-backups:ro]
 
   node-1:
     <<: *node
@@ -56,20 +69,20 @@ services:
         set -- --config /etc/waggle/gateway.toml --seed-file /var/lib/waggle-seed/seed;
         waggle cluster bootstrap "$$@";
         waggle cluster bootstrap "$$@" --renew-every 24h &
-        exec waggle gateway --config /etc/waggle/gateway.toml
+        WAGGLE__GATEWAY__BACKUP=$$(cat /var/lib/waggle-seed/backup) exec waggle gateway --config /etc/waggle/gateway.toml
     environment: { WAGGLE_ADMIN_URL: "http://127.0.0.1:7701" }
     # /tmp holds uploads.
     volumes: [/tmp, seed:/var/lib/waggle-seed:ro, ./gateway.toml:/etc/waggle/gateway.toml:ro]
     ports: ["127.0.0.1:7700:7700"]
 
-  # Optional: `docker compose --profile backup up`. backup.env may set BACKUP_RECIPIENT, a public key, and
-  # BACKUP_TO=s3://BUCKET/PREFIX with the AWS_ variables. The backup is continuous unless the location has only
-  # full backups; BACKUP_FOLLOW=always or never decides instead.
+  # backup.env sets BACKUP_TO: s3://BUCKET/PREFIX with the AWS_ variables, /var/lib/waggle-backups for the volume, or
+  # none. It may set BACKUP_RECIPIENT, a public key. The backup is continuous unless the location has only full
+  # backups; BACKUP_FOLLOW=always or never decides instead.
   backup:
     <<: *waggle
-    profiles: [backup]
     command:
       - >-
+        grep -qx scheduled /var/lib/waggle-seed/backup || exec sleep infinity;
         set -- --config /etc/waggle/gateway.toml --seed-file /var/lib/waggle-seed/seed;
         waggle cluster bootstrap "$$@";
         waggle cluster bootstrap "$$@" --renew-every 24h &

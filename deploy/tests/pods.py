@@ -55,6 +55,7 @@ class Site:
             f"etc/waggle/{role}.toml": local(config),
             "etc/waggle-seed/seed": self.seed,
             "var/lib/waggle-seed/seed": self.seed,
+            "var/lib/waggle-seed/backup": "scheduled",
             "etc/waggle-metrics/token": TOKEN,
         }.items():
             (root / path).parent.mkdir(parents=True, exist_ok=True)

@@ -47,7 +47,7 @@ def free_address() -> str:
 
 
 def render_chart(*settings: str) -> list[Any]:
-    text = run("helm", "template", "waggle", CHART, *(f"--set={setting}" for setting in settings))
+    text = run("helm", "template", "waggle", CHART, "--set=backup.to=none", *(f"--set={setting}" for setting in settings))
     return [document for document in yaml.safe_load_all(text) if document]
 
 

@@ -35,6 +35,7 @@ class Acme(Case):
     def start_server(self, directory):
         env = clean_environment(self.dir) | {"SSL_CERT_FILE": str(self.pem), "WAGGLE__NODE__DISK_RESERVE_BYTES": "64MiB"}
         options = ["--json", "--url", f"https://localhost:{self.port}", "--admin-listen", self.admin, "--data", self.dir / "data"]
+        options += ["--backup-to", "none"]
         return self.spawn(WAGGLE, "standalone", *options, "--acme", directory, env=env, ready_seconds=120)
 
     def setUp(self):

@@ -1,6 +1,7 @@
 """Validates the files in deploy/ with the tools that read them."""
 
 import re
+import subprocess
 import sys
 
 import yaml
@@ -73,6 +74,33 @@ class Files(Case):
         self.assertEqual(nodes(), nodes("node.ids={1,4,3}"))
         with self.assertRaisesRegex(AssertionError, "ids"):
             nodes("node.ids={1,1,3}")
+
+    def test_an_installation_chooses_a_backup_and_an_upgrade_is_asked_to(self) -> None:
+        refused = subprocess.run(["helm", "template", "waggle", CHART], capture_output=True, text=True, check=False)
+        self.assertNotEqual(refused.returncode, 0)
+        self.assertIn("set backup.to", refused.stderr)
+        self.assertIn('backup = "undecided"', run("helm", "template", "waggle", CHART, "--is-upgrade"))
+        without = render_chart("backup.to=none", "backup.drillSchedule=@daily")
+        self.assertNotIn("CronJob", [one["kind"] for one in without])
+        self.assertIn('backup = "none"', str(without))
+
+    def test_the_first_start_of_compose_chooses_a_backup(self) -> None:
+        services = yaml.safe_load((DEPLOY / "compose/compose.yaml").read_text())["services"]
+        self.assertNotIn("profiles", services["backup"])
+        script = services["seed"]["command"][0].replace("$$", "$").replace("/var/lib", str(self.dir))
+        for volume in ("waggle-seed", "waggle-backups"):
+            (self.dir / volume).mkdir()
+
+        def start(**env: str) -> str:
+            done = subprocess.run(["sh", "-ec", script], env=env, capture_output=True, text=True, check=False)
+            return done.stderr if done.returncode else (self.dir / "waggle-seed/backup").read_text()
+
+        self.assertIn("set BACKUP_TO", start())
+        self.assertEqual(start(BACKUP_TO="none"), "none\n")
+        self.assertEqual(start(), "undecided\n")
+        self.assertEqual(start(BACKUP_TO="s3://b/p"), "scheduled\n")
+        (self.dir / "waggle-backups/earlier").mkdir()
+        self.assertEqual(start(), "scheduled\n")
 
     def test_compose_files(self) -> None:
         run("docker-compose", "-f", DEPLOY / "compose/compose.yaml", "--profile=*", "config", "-q")

@@ -97,7 +97,7 @@ class Live(Case):
 
         until("three voters in every shard", is_replicated, seconds=300)
         self.admin(site, "tenant", "create", "--tenant-id", "team")
-        return str(json.loads(self.admin(site, "key", "create", "--tenant-id", "team", "--name", "load"))["raw_api_key"])
+        return str(json.loads(self.admin(site, "key", "create", "--tenant-id", "team", "--name", "load", "--service"))["raw_api_key"])
 
     def load(self, site: Site, key: str, stop: threading.Event) -> None:
         base = f"http://{site.gateway_ip}:7700"

@@ -54,6 +54,7 @@ use crate::base::format::FormatVersion;
 use crate::base::id::TenantId;
 use crate::base::time::Stamp;
 use crate::cluster::people::{KeyOwner, PersonKind};
+use crate::governance::policy::Policies;
 use crate::state::command::{Command, Entry};
 use crate::state::min_format::upgrade_required;
 use crate::state::moving::Access;
@@ -241,7 +242,10 @@ fn execute(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry, effects: &mut E
                 people::adopt_keys(tables);
             }
             if before < FormatVersion::FIFTH && *version >= FormatVersion::FIFTH {
-                meta::note_format_5(tables, now);
+                meta::note_format(tables, Policies::FORMAT_5_SINCE, now);
+            }
+            if before < FormatVersion::TENTH && *version >= FormatVersion::TENTH {
+                meta::note_format(tables, Policies::FORMAT_10_SINCE, now);
             }
             Ok(Outcome::Done)
         }

@@ -15,7 +15,7 @@
 mod reader;
 mod writer;
 
-pub use reader::{Options, Reader, verify};
+pub use reader::{Options, Reader, verify, verify_each};
 pub use writer::Writer;
 
 use serde::{Deserialize, Serialize};

@@ -36,13 +36,13 @@ pub use chatgpt::{is_unknown_archive, unpack_chatgpt, unpack_memories};
 pub use detect::{Detected, Format, detect};
 pub use events::{DIALOG_SUFFIX, INTERJECTION_SUFFIX};
 pub use letta::unquoted;
-pub use memories::{convert_memories, convert_memories_per_user};
+pub use memories::{application_of_users, convert_memories, convert_memories_per_user};
 pub use message_id::{MessageIds, fingerprint};
 pub(crate) use messages::role_of;
 pub use messages::{Conversation, convert_conversations, convert_episodes, convert_episodes_by};
 pub use opencode::{opencode_activity, opencode_answers, opencode_explained_activity};
 pub use private::PrivateWords;
-pub use prompt::{has_private, typed_text, without_private};
+pub use prompt::{has_unclosed_private, private_ranges, typed_text, without_private, without_private_ranges};
 pub use shell::without_secrets;
 pub use skipped::Skipped;
 

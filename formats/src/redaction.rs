@@ -13,12 +13,15 @@ use std::cell::Cell;
 use crate::secrets::{redact_metadata, redact_text};
 
 pub use edits::Edits;
-pub use pass::{Error, Pass};
+pub use pass::{Error, Pass, Texts};
 pub use records::ImportRedactor;
-pub use rules::covers;
 
 /// A masked match is stored as this prefix, the name of its rule, and `]`.
 pub(crate) const PLACEHOLDER_PREFIX: &str = "[REDACTED:";
+
+/// What a writer is told.
+pub const MASKED: &str = "redacted: a part of the text, such as a credential, was masked before it was stored";
+pub const PRIVATE_TEXT_REMOVED: &str = "the text between <private> tags was left out";
 
 /// A text without its secrets.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -32,6 +32,24 @@ fn a_zip_is_the_same_twice_and_comes_back() {
 }
 
 #[test]
+fn hidden_files_are_left_out_unless_they_are_what_was_packed() {
+    let imported = |paths: &[&str]| {
+        let texts = Vec::from_iter(paths.iter().map(|path| format!("Text of {path}")));
+        let files = Vec::from_iter(paths.iter().copied().zip(texts.iter().map(String::as_bytes)));
+        let plan = format!(
+            "{:?}",
+            read_zip(zip_of(&files), &ArchiveLimits::UPLOAD, &Graph::default()).unwrap()
+        );
+        Vec::from_iter(paths.iter().map(|path| plan.contains(&format!("Text of {path}"))))
+    };
+    assert_eq!(
+        imported(&["a.md", ".private/p.md", "b/.c.md", ".cursor/rules/r.md"]),
+        [true, false, false, true]
+    );
+    assert_eq!(imported(&[".notes/a.md", ".notes/.old/b.md"]), [true, false]);
+}
+
+#[test]
 fn hostile_zips_are_refused() {
     let refused = |bytes: Vec<u8>, limits: &ArchiveLimits| {
         read_zip(bytes, limits, &Graph::default())

@@ -152,6 +152,7 @@ impl Gateway {
             public_url: OnceLock::new(),
             warnings: OnceLock::new(),
             has_tenant_admin: OnceLock::new(),
+            backup_choice: OnceLock::new(),
             environment: options.environment,
             metrics: options.metrics,
             process: metrics_process::Collector::default(),
@@ -188,6 +189,13 @@ impl Gateway {
     #[must_use]
     pub fn with_tenant_admin(self, is_on: bool) -> Self {
         self.app.has_tenant_admin.get_or_init(|| is_on);
+        self
+    }
+
+    /// Decides which conditions about backups apply.
+    #[must_use]
+    pub fn with_backup_choice(self, choice: waggle_config::checked::BackupChoice) -> Self {
+        self.app.backup_choice.get_or_init(|| choice);
         self
     }
 

@@ -12,6 +12,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use waggle_config::certificates::HttpsStatus;
+use waggle_config::checked::BackupChoice;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::{NodeId, NodeState, ShardId};
 use waggle_proto::wire;
@@ -194,7 +195,7 @@ pub(crate) fn of(app: &App, statuses: &Statuses) -> Vec<Condition> {
                 placement: &placement,
                 statuses,
             };
-            let mut all = of_cluster(&cluster, now);
+            let mut all = of_cluster(&cluster, app.backup_choice.get().copied().unwrap_or_default(), now);
             all.extend(short_list(&cluster, &app.cluster.listed_nodes()));
             all
         }
@@ -236,7 +237,7 @@ fn short_list(cluster: &Cluster<'_>, listed: &[u64]) -> Option<Condition> {
     })
 }
 
-fn of_cluster(cluster: &Cluster<'_>, now: Millis) -> Vec<Condition> {
+fn of_cluster(cluster: &Cluster<'_>, backup_choice: BackupChoice, now: Millis) -> Vec<Condition> {
     let mut all = replicas::conditions(cluster);
     nodes::add_conditions(cluster, &mut all);
     for (node, findings) in cluster.findings() {
@@ -301,7 +302,7 @@ fn of_cluster(cluster: &Cluster<'_>, now: Millis) -> Vec<Condition> {
         ));
     }
     // The nodes have dated the backups.
-    all.extend(backups::conditions(cluster, nodes_time.unwrap_or(now)));
+    all.extend(backups::conditions(cluster, backup_choice, nodes_time.unwrap_or(now)));
     let newest = cluster.findings().map(|(_, findings)| findings.newest_stamp).max();
     all.extend(newest.filter(|at| at - now.0 > CLOCK_SKEW_MAX).map(|at| {
         TIMESTAMPS_AHEAD.with(

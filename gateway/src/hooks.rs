@@ -3,6 +3,7 @@
 mod chain;
 mod config;
 mod extractor;
+mod message;
 mod payload;
 mod process;
 
@@ -17,6 +18,7 @@ use waggle_domain::base::encoding::{LineEndings, decode};
 pub(crate) use chain::pre_store;
 use config::Hook;
 pub use extractor::{Attach, extract_transcript};
+pub(crate) use message::{has_programs, pre_store_message, see_messages};
 use process::Processes;
 
 const FILE_BYTES_MAX: u64 = 256 << 10;

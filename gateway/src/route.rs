@@ -114,6 +114,8 @@ pub(crate) struct Call {
     pub(crate) is_for_team: bool,
     /// Set when a write succeeds: its shard and applied index, with which the caller can read its own write.
     pub(crate) write_point: Arc<Mutex<Option<wire::ReadPoint>>>,
+    /// Set when redaction has changed the text of a write.
+    pub(crate) is_masked: Arc<AtomicBool>,
 }
 
 impl Call {
@@ -129,6 +131,7 @@ impl Call {
             is_agent: false,
             is_for_team: false,
             write_point: Arc::default(),
+            is_masked: Arc::default(),
         }
     }
 }

@@ -38,7 +38,6 @@ pub(crate) struct Sharing {
     pub(crate) projects: Arc<Projects>,
     projects_digest: u64,
     pub(crate) has_peers: bool,
-    pub(crate) refuses_other_case: bool,
     pub(crate) has_redaction: bool,
     /// In lower case, the names that more than one person has.
     pub(crate) common_names: BTreeSet<String>,
@@ -110,7 +109,12 @@ impl SharingCache {
         app.cluster.placement(deadline).await?;
         let now = app.clock.monotonic();
         let sharing = match self.tenants.get(tenant) {
-            _ if !app.auth.people.are_kept() => return Ok(Arc::default()),
+            _ if !app.auth.people.are_kept() => {
+                return Ok(Arc::new(Sharing {
+                    projects: Arc::new(Projects::all_shared()),
+                    ..Sharing::default()
+                }));
+            }
             Some((at, known)) if now.saturating_sub(at) < FRESH => return Ok(known),
             Some((_, known)) => {
                 // Other calls go on with what is known.
@@ -178,11 +182,7 @@ pub(crate) fn projects_in(found: &wire::Sharing) -> Result<Projects, Fault> {
     if let Some(packed) = &found.project_settings {
         return wire::EditedProjects::unpack(packed).ok_or_else(Fault::internal);
     }
-    // A node of the previous release sends separate lists.
-    let mut list = Repositories::new(
-        found.has_list.then(|| found.repositories.clone()),
-        found.aliases.clone(),
-    );
+    let mut list = Repositories::new(found.repositories.clone(), found.aliases.clone());
     list.descriptions.clone_from(&found.descriptions);
     Ok(Projects::new(
         &list,
@@ -217,7 +217,6 @@ async fn fetch(app: &App, tenant: &TenantId, known: &Sharing) -> Result<Arc<Shar
         projects,
         projects_digest: found.projects_digest.unwrap_or_default(),
         has_peers: found.has_peers,
-        refuses_other_case: found.refuses_other_case,
         has_redaction: found.has_redaction,
         common_names: found.common_names.into_iter().collect(),
         administrators: found.administrators,

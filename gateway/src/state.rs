@@ -52,6 +52,7 @@ pub(crate) struct App {
     /// About the configuration.
     pub(crate) warnings: OnceLock<Vec<String>>,
     pub(crate) has_tenant_admin: OnceLock<bool>,
+    pub(crate) backup_choice: OnceLock<waggle_config::checked::BackupChoice>,
     pub(crate) environment: String,
     pub(crate) metrics: Option<PrometheusHandle>,
     pub(crate) process: metrics_process::Collector,

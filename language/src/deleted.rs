@@ -14,9 +14,9 @@ use waggle_domain::state::tables::typed::TenantRows;
 use crate::text::cues::informative_terms;
 
 pub use crate::legacy::deleted_passages::hidden_passages;
+pub use transfer::{blank_for_export, mark_for_export, mark_for_import};
 #[doc(hidden)]
 pub use transfer::{keep_for_import, passages_for_earlier_site};
-pub use transfer::{mark_for_export, mark_for_import};
 
 /// How often one note can be cleared or removed and imported again under a derived ID.
 const GENERATIONS_MAX: usize = 64;
@@ -42,16 +42,20 @@ pub fn without_deleted(rows: TenantRows<'_>, mut turn: Turn) -> Option<Turn> {
     if spans.is_empty() {
         return Some(turn);
     }
-    // A span may start at the speaker's name, which the rest still needs.
-    let name_bytes = turn.text.len() - speaker::split(&turn.text).1.len();
-    for (start, end) in spans {
-        // A file or a peer may give any offsets.
-        let start = turn.text.floor_char_boundary(start.max(name_bytes));
-        let rest = &turn.text[turn.text.ceil_char_boundary(end.max(start))..];
-        let end = turn.text.len() - rest.trim_start_matches(['.', '!', ';', '。']).len();
-        turn.text.replace_range(start..end, &" ".repeat(end - start));
-    }
+    blank(&mut turn.text, &spans);
     (!informative_terms(speaker::split(&turn.text).1).is_empty()).then_some(turn)
+}
+
+fn blank(text: &mut String, spans: &[(usize, usize)]) {
+    // A span may start at the speaker's name, which the rest still needs.
+    let name_bytes = text.len() - speaker::split(text).1.len();
+    for (start, end) in spans.iter().copied() {
+        // A file or a peer may give any offsets.
+        let start = text.floor_char_boundary(start.max(name_bytes));
+        let rest = &text[text.ceil_char_boundary(end.max(start))..];
+        let end = text.len() - rest.trim_start_matches(['.', '!', ';', '。']).len();
+        text.replace_range(start..end, &" ".repeat(end - start));
+    }
 }
 
 /// The IDs that the successive memories of one note get.

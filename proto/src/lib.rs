@@ -3,6 +3,7 @@
 
 pub mod introduction;
 pub mod log;
+pub mod masked;
 pub mod metered;
 pub mod rests_on;
 pub mod seeds;

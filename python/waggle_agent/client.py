@@ -71,7 +71,7 @@ class Client:
         self._deleted_turns = collections.deque[tuple[str, str]](maxlen=DELETED_TURNS_MAX)
 
     def for_user(self, user_id: Id) -> Self:
-        """A client that stores and finds only this user's memories, and those without a project."""
+        """A client that stores and finds only this user's memories, and also finds those of `PROJECT/users`."""
         other = copy.copy(self)
         other.project = project_of(self._base, user_id)
         other._api = Api(self._api.gateway.for_user(other.project), self._api.retries)

@@ -28,8 +28,6 @@ pub struct Caller {
     pub id: String,
     pub key: String,
     pub urls: [String; 2],
-    /// The arguments that its gateway is too old to know.
-    pub unknown_arguments: &'static [&'static str],
     header: Option<(&'static str, &'static str)>,
     http: reqwest::Client,
 }
@@ -45,7 +43,6 @@ impl Caller {
             id: String::new(),
             key: std::fs::read_to_string(file)?.trim().to_owned(),
             urls: Default::default(),
-            unknown_arguments: &[],
             header: None,
             http: crate::http_builder().build()?,
         };
@@ -232,6 +229,31 @@ impl Company {
         let mut company = Self::found(Caller::operator(dev)?).await?;
         company.fill().await?;
         Ok(company)
+    }
+
+    /// In a tenant without a list, members or a policy. Hana alone writes the marked rows, which are therefore personal.
+    pub async fn without_settings(operator: Caller, tenant: &str) -> Result<Self> {
+        let person = json!({"tenant_id": tenant});
+        let administrator = json!({"tenant_id": tenant, "scopes": ALL});
+        let service = operator
+            .issue("quoter", json!({"tenant_id": tenant, "service": true}))
+            .await?;
+        let hana = operator.issue("Ida", administrator.clone()).await?;
+        let mut rows = Vec::new();
+        for project in RESTRICTED {
+            rows.push(fill_project(&hana, &hana, project).await?);
+        }
+        Ok(Self {
+            hana,
+            other_members: Vec::new(),
+            colleague: operator.issue("Gus", person).await?,
+            administrator: operator.issue("Eva", administrator).await?,
+            open_node: service.store("", "The salary of sellers has a bonus").await?,
+            other_outsiders: vec![service.with_header("waggle-user", "hr/users/ida"), service],
+            operator,
+            rows,
+            approval: "1".to_owned(),
+        })
     }
 
     /// The former member writes a part before they leave.

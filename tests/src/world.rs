@@ -62,9 +62,12 @@ impl World {
         Ok(serde_json::from_str(&answer.text().await?)?)
     }
 
-    /// A tenant and its key, which no rate limits.
+    /// A tenant that shares every project, and its key, which no rate limits.
     pub async fn new_tenant(&self, tenant: &str, scopes: &[&str]) -> Result<String> {
         self.admin("/api/admin/tenants", json!({"tenant_id": tenant})).await?;
+        let all = json!({"changes": [{"action": "add", "name": "*"}], "confirm": true});
+        self.admin(&format!("/api/admin/projects?tenant_id={tenant}"), all)
+            .await?;
         self.new_key(tenant, scopes).await
     }
 

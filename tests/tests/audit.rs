@@ -37,7 +37,7 @@ async fn events(cluster: &Cluster, filter: &str) -> Result<Vec<Value>> {
 }
 
 async fn new_key(cluster: &Cluster, scopes: &[&str]) -> Result<String> {
-    let key = json!({"tenant_id": "acme", "name": "test", "scopes": scopes});
+    let key = json!({"tenant_id": "acme", "name": "test", "scopes": scopes, "service": true});
     let made = cluster.post("/api/admin/keys", &key).await?;
     Ok(made["raw_api_key"].as_str().context("the key")?.to_owned())
 }

@@ -104,3 +104,17 @@ async fn attempt(mut command: tokio::process::Command) -> Result<(i32, Value, St
     let errors = String::from_utf8_lossy(&done.stderr).into_owned();
     Ok((done.status.code().context("an exit code")?, report, errors))
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_import_publishes_no_hidden_file_and_no_draft() -> Result<()> {
+    let office = Office::start().await?;
+    office.write("wiki/open.md", "The canteen opens at noon.")?;
+    office.write("wiki/.private/p.md", "A zebracorn is leaving.")?;
+    office.write("wiki/.plans.md", "A zebracorn is joining.")?;
+    office.write("wiki/a.md", "---\nDraft: true\n---\nA zebracorn gets a raise.")?;
+    office.write("wiki/b.md", "\n\n---\ndraft: true\n---\nA zebracorn gets a car.")?;
+    office.import("wiki").await?;
+    let all = office.everything().await?;
+    assert!(all.contains("canteen") && !all.contains("zebracorn"), "{all}");
+    Ok(())
+}

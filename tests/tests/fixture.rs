@@ -122,7 +122,17 @@ impl Fixture {
     }
 }
 
-/// Later releases may add fields.
+/// Whether a turn's text is the released one, apart from blanks for hidden words, which earlier releases listed.
+fn is_blanked(released: &Value, listed: &Value) -> bool {
+    let [released, listed] = [released, listed].map(|text| text.as_str().unwrap_or_default());
+    released.len() == listed.len()
+        && released
+            .bytes()
+            .zip(listed.bytes())
+            .all(|(was, is)| is == was || is == b' ')
+}
+
+/// Later releases may add fields. Credentials are masked by default.
 pub(crate) fn assert_kept(released: &Value, listed: &Value) {
     assert!(released[0].is_object(), "{released}");
     assert_eq!(
@@ -132,6 +142,9 @@ pub(crate) fn assert_kept(released: &Value, listed: &Value) {
     );
     for (at, item) in released.as_array().into_iter().flatten().enumerate() {
         for (name, value) in item.as_object().into_iter().flatten() {
+            if name == "has_redaction" || (name == "text" && is_blanked(value, &listed[at][name])) {
+                continue;
+            }
             assert_eq!(listed[at][name], *value, "{name} of {item}");
         }
     }

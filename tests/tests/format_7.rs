@@ -32,7 +32,18 @@ pub(crate) async fn assert_whole(fixture: &Fixture, dev: &Dev, has_access: bool)
     );
 
     // The turn is still stored, and only its deleted passage is hidden.
-    assert!(admin.export().await?.contains("I live in Zanzibar"));
+    assert!(!admin.export().await?.contains("I live in Zanzibar"));
+    let turns = admin
+        .get("/api/graph/transcripts", "project=sales&session_id=chat")
+        .await?;
+    let policy = "[redaction]\nflag = [\"home=I live in Zanzibar\"]\n";
+    let scan = json!({"policy": policy, "transcript_ids": [turns["transcripts"][0]["transcript_id"]]});
+    let (_, _, found) = admin
+        .agent
+        .at("/api/transcripts/matches")?
+        .send(reqwest::Method::POST, &[], &scan.to_string())
+        .await?;
+    assert!(found.contains(r#""matches":1"#), "{found}");
     let chat = search(&admin, "sales", "Where do I live, and which tea do I prefer?").await?;
     assert!(chat.contains("green tea") && !chat.contains("Zanzibar"), "{chat}");
 

@@ -5,6 +5,7 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use waggle_tests::company::{ALL, Caller};
 use waggle_tests::mcp::Answer;
 use waggle_tests::server::{Dev, Signal};
 use waggle_tests::site::{Site, eventually};
@@ -145,6 +146,42 @@ async fn a_hook_that_hangs_crashes_or_floods_is_killed_and_its_fail_mode_applies
         Ok(())
     })
     .await?;
+    dev.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_denied_message_is_left_out_under_any_name_and_blocks_no_later_one() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let denial = printing(&json!({"action": "deny", "reason": "not yet"}));
+    let script = format!(
+        "if grep -q merger; then {denial}; else {}; fi",
+        printing(&json!({"action": "allow"}))
+    );
+    let (dev, site) = start(&folder, &hook("legal/*", &script, ""))?;
+    let ana = Caller::operator(&dev)?.issue("Ana", json!({"scopes": ALL})).await?;
+    ana.store("Deal Team", "The data room is open").await?;
+    let rename = json!({"changes": [{"action": "rename", "name": "Deal Team", "new_name": "legal/deals"}]});
+    ana.call("POST /api/admin/projects", rename).await?;
+
+    let said = [
+        ("user", "Plan the merger with <private>Hallam 5550142</private>."),
+        ("assistant", "I will call 5550142 today."),
+        ("user", "Book a room for Monday."),
+    ];
+    let messages = said.map(|(role, content)| json!({"role": role, "content": content}));
+    for project in ["Deal Team", "legal/Key Accounts"] {
+        let handoff = json!({"project": project, "session_id": project, "messages": messages});
+        let reply = ana.call("POST /api/transcripts/handoff", handoff).await?;
+        ensure!(reply["warnings"].to_string().contains("hook_denied"), "{reply}");
+        let chat = json!({"project": project, "user_message": "The merger is on.", "assistant_response": "Noted."});
+        let (_, refusal) = ana.send("POST /api/tools/observe_conversation", &chat).await?;
+        ensure!(refusal.contains("hook_denied"), "{refusal}");
+    }
+    let stored = site.export().await?;
+    ensure!(
+        stored.contains("Book a room") && !stored.contains("merger") && !stored.contains("5550142"),
+        "{stored}"
+    );
     dev.stop()
 }
 

@@ -13,6 +13,7 @@ mod connections;
 mod curate;
 mod daily;
 mod decommission;
+mod defaults;
 mod deploying_page;
 mod documents;
 mod dormant;

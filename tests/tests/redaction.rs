@@ -174,14 +174,16 @@ async fn write_through_tools(site: &Site) -> Result<()> {
 async fn planted_secrets_reach_no_disk_on_any_write_path() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let (dev, site) = start_guarded(folder.path())?;
-    let (_plain, source) = start(folder.path(), "plain", &[])?;
+    let unmasked = folder.path().join("unmasked.toml");
+    std::fs::write(&unmasked, "[redaction]\nmask = []\n")?;
+    let (_plain, source) = start(folder.path(), "plain", &["--policy", &unmasked.to_string_lossy()])?;
     write_through_tools(&site).await?;
 
     observe(&source, "team/import", "import").await?;
     let backup = export(&source, "team/import").await?;
     ensure!(
         SECRETS.iter().all(|secret| backup.contains(secret)),
-        "redaction is opt-in"
+        "the source masks nothing"
     );
     send(&site, Method::POST, "/api/graph/import", &backup).await?;
     assert_spans_match(&export(&site, "team/import").await?)?;

@@ -154,48 +154,82 @@ async fn an_unfinished_upgrade_rolls_back_with_what_was_done_meanwhile() -> Resu
     cluster.stop()
 }
 
-/// This release has the format of the last one, so a single server can go back although it finalises by itself.
+/// The released tenant has no list, so it shares every project, and a note without one reaches end users.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_last_release_opens_a_directory_that_this_one_has_written() -> Result<()> {
+async fn everybody_reads_what_they_read_before_and_no_feed_stalls() -> Result<()> {
+    const WORDS: [&str; 6] = ["teal", "ochre", "mauve", "sepia", "umber", "coral"];
     let released = PathBuf::from(std::env::var_os("WAGGLE_OLD_BIN").context("run `make test-upgrade`")?);
     let folder = tempfile::tempdir()?;
-    let data = folder.path().join("data");
-    let dev = Dev::start_with(&data, &[])?;
-    let company = Company::start(&dev).await?;
-    edit(
-        &company.hana,
-        json!({"action": "rename", "name": "hr", "new_name": "staff"}),
-    )
-    .await?;
-    company.hana.store("staff", "The welders get a raise").await?;
-    std::fs::create_dir(folder.path().join("wiki"))?;
-    let page = "# Travel\n\nTrains are second class.\n\n# Safe\n\nThe safe opens with zq4711.\n";
-    std::fs::write(folder.path().join("wiki/office.md"), page)?;
-    for arguments in [
-        "import --documents --source wiki --project sales wiki",
-        "erase --pattern zq4711",
-    ] {
-        let mut command = server::isolated(&server::binary()?, folder.path());
-        command.args(arguments.split(' ')).current_dir(folder.path());
-        command
-            .env("WAGGLE_URL", &company.hana.urls[0])
-            .env("WAGGLE_KEY", &company.hana.key);
-        let output = command.env("WAGGLE_ADMIN_URL", &company.hana.urls[1]).output()?;
-        ensure!(output.status.success(), "{arguments}: {output:?}");
-    }
-    dev.stop()?;
+    let data = folder.path().join("new");
+    let old = Dev::start_binary(&released, &folder.path().join("old"), &[], &[])?;
+    let dev = Dev::start_binary(&released, &data, &["--nodes", "3", "--shards", "1"], &[])?;
+    let mut cluster = Cluster::of(dev, &data, &[])?;
+    let (a, b) = (Site::of(&old.ready)?, Site::of(&cluster.dev.ready)?);
+    a.join(&b, None).await?;
+    a.run("share b *").await?;
+    b.run("share a *").await?;
 
-    let dev = Dev::start_binary(&released, &data, &[], &[])?;
-    let [hana, ben] = [&company.hana, &company.colleague].map(|known| -> Result<Caller> {
-        let mut caller = Caller::operator(&dev)?;
-        caller.key.clone_from(&known.key);
-        Ok(caller)
-    });
-    let (hana, ben) = (hana?, ben?);
-    ensure!(hana.finds("welders", "get a raise").await? && !ben.finds("welders", "get a raise").await?);
-    ensure!(ben.finds("trains", "second class").await? && !hana.finds("safe opens", "zq4711").await?);
-    ben.store("sales", "The server went back on Monday").await?;
-    dev.stop()
+    let operator = Caller::operator(&cluster.dev)?;
+    let hana = operator.issue("Hana", json!({})).await?;
+    let ben = operator.issue("Ben", json!({})).await?;
+    let service = operator.issue("app", json!({"service": true})).await?;
+    let ida = service.with_header("waggle-user", "shop/users/ida");
+    let mut unclaimed = ben.clone();
+    unclaimed.key.clone_from(&cluster.dev.api_key);
+    let places = [
+        (&hana, "shop"),
+        (&hana, ""),
+        (&hana, ".personal"),
+        (&service, ""),
+        (&unclaimed, "Test Lab"),
+    ];
+    for ((writer, project), word) in places.into_iter().zip(WORDS) {
+        writer.store(project, &format!("The kettle is {word}")).await?;
+    }
+    a.store("depot", "The kettle is coral").await?;
+    b.holds("coral", true).await?;
+    ida.store("shop/users/ida", "Ida owns a kettle").await?;
+    let found = async || {
+        let mut all = Vec::new();
+        for reader in [&hana, &ben, &service, &ida, &unclaimed] {
+            for word in WORDS {
+                all.push((reader.name.clone(), word, reader.finds("kettle", word).await?));
+            }
+        }
+        ensure!(ida.finds("kettle", "Ida owns").await?);
+        Ok(all)
+    };
+    let before = found().await?;
+    ensure!(ida.finds("kettle", "sepia").await? && ben.finds("kettle", "umber").await?);
+
+    restart_nodes(&mut cluster).await?;
+    restart_gateway(&mut cluster).await?;
+    let token = format!("ghp_{}", "Zk3mQ9".repeat(6));
+    for stage in ["upgraded", "finalized"] {
+        eventually(async || {
+            let now = found().await?;
+            ensure!(now == before, "{stage}: {now:?}");
+            Ok(())
+        })
+        .await?;
+        hana.store("shop", &format!("The shop was {stage}")).await?;
+        a.holds(&format!("shop was {stage}"), true).await?;
+        unclaimed.store("Test Lab", &format!("The lab was {stage}")).await?;
+        assert_eq!(unclaimed.try_store("novel", "The hero dies").await?.0, 422);
+        hana.store("diary", &format!("The diary was {stage}")).await?;
+        ensure!(!ben.finds("diary", "diary was").await?);
+        service.store("", &format!("The margin was {stage}")).await?;
+        ensure!(!ida.finds("margin", "margin was").await?);
+        a.store("depot", &format!("The depot used {token} when {stage}"))
+            .await?;
+        b.holds(&format!("when {stage}"), true).await?;
+        a.delivered_to("b").await?;
+        b.delivered_to("a").await?;
+        assert_eq!(b.feed("a").await?["quarantined"], 0);
+        assert_eq!(a.feed("b").await?["quarantined"], 0);
+        eventually(async || cluster.post("/api/admin/cluster/finalize-upgrade", &json!({})).await).await?;
+    }
+    old.stop().and(cluster.stop())
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -220,7 +254,6 @@ async fn a_released_gateway_keeps_a_renamed_and_finished_project_restricted() ->
         cluster.gateways[1]
             .trim_end_matches("/mcp")
             .clone_into(&mut caller.urls[0]);
-        caller.unknown_arguments = &["in", "by", "since"];
         caller
     };
     let [member, outsider] = [&company.hana, &company.colleague].map(behind_old);
@@ -302,20 +335,6 @@ async fn a_released_site_and_this_one_exchange_data_before_and_after_finalizing(
     }
     assert!(!a.export().await?.contains("salary") && !hana.finds("pay scale", "old site has").await?);
 
-    // The released site follows no decision, so the replies name it, and what its people write still arrives.
-    for change in [
-        json!({"action": "rename", "name": "p", "new_name": "pier"}),
-        json!({"action": "finish", "name": "pier"}),
-    ] {
-        let warnings = edit(&hana, change).await?["warnings"].to_string();
-        assert!(
-            warnings.contains("cross to a;") || warnings.contains("people at a still write"),
-            "{warnings}"
-        );
-    }
-    assert_eq!(hana.try_store("pier", "The new site has finished").await?.0, 422);
-    a.store("p", "The old site has not finished").await?;
-    b.holds("has not finished", true).await?;
     assert_eq!(b.feed("a").await?["quarantined"], 0);
     old.stop().and(cluster.stop())
 }

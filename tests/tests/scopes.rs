@@ -170,13 +170,9 @@ async fn a_secret_in_a_turn_is_in_no_memory_and_is_told() -> Result<()> {
         "assistant_response": "", "project": "p",
     });
     let answer = client.call("observe_conversation", turn).await?.ok()?;
-    ensure!(
-        answer.structured["redactions"] == 0,
-        "nothing was replaced: {}",
-        answer.structured
-    );
+    ensure!(answer.structured["redactions"] == 1, "{}", answer.structured);
     let warning = answer.structured["warnings"][0].as_str().unwrap_or_default();
-    ensure!(warning.starts_with("secrets_left_out: 1 "), "{}", answer.structured);
+    ensure!(warning.starts_with("redacted: "), "{}", answer.structured);
     ensure!(answer.list("stored_nodes").len() == 1, "{}", answer.structured);
     ensure!(
         !answer.structured["stored_nodes"].to_string().contains("sk-"),

@@ -28,6 +28,52 @@ fn standalone(home: &Path, data: &Path, listen: &str) -> Result<Command> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_public_server_chooses_a_backup_at_first_and_is_reminded_later() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let home = folder.path();
+    let public = |flags: &[&str]| {
+        let mut command = isolated(&workspace::binary()?, home);
+        command.args(["standalone", "--json", "--url=https://memory.test", "--data=data"]);
+        command
+            .args(["--listen=127.0.0.1:0", "--admin-listen=127.0.0.1:0"])
+            .args(flags);
+        command
+            .current_dir(home)
+            .env("WAGGLE__NODE__DISK_RESERVE_BYTES", "64MiB");
+        command.env("WAGGLE__NODE__FEDERATION_LISTEN", "127.0.0.1:0");
+        anyhow::Ok(command)
+    };
+    let refused = public(&[])?.output()?;
+    ensure!(refused.status.code() == Some(2) && String::from_utf8_lossy(&refused.stderr).contains("--backup-to"));
+    for (flags, is_reminded) in [(&["--backup-to=none"][..], false), (&[], true)] {
+        let server = Server::start(
+            "standalone",
+            &mut public(flags)?,
+            &home.join(format!("log-{is_reminded}")),
+        )?;
+        let ready = server.logged("admin_url")?;
+        let mut status = isolated(&workspace::binary()?, home);
+        status.args(["status", "--check", "--key-file=data/secrets/operator-key", "--url"]);
+        status
+            .arg(ready["admin_url"].as_str().context("the admin URL")?)
+            .current_dir(home);
+        eventually(async || {
+            let checked = status.output()?;
+            let names_backup = String::from_utf8_lossy(&checked.stderr).contains("backup_missing");
+            ensure!(
+                names_backup == is_reminded && checked.status.success() != is_reminded,
+                "{checked:?}"
+            );
+            Ok(())
+        })
+        .await?;
+        server.stop()?;
+    }
+    ensure!(!home.join("none").exists());
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn released_data_is_upgraded_only_after_a_backup_and_survives_a_reload() -> Result<()> {
     let fixture = Fixture::unpack("format-5")?;
     let home = fixture.folder.path();

@@ -61,7 +61,11 @@ async fn format_1_turns_survive_a_year_and_age_only_under_a_policy() -> Result<(
 
     let dev = start_after(&data, 730, &[])?;
     let site = Site::of(&dev.ready)?;
-    let policy = write(folder.path(), "policy.toml", "\u{feff}[transcripts]\r\n")?;
+    let policy = write(
+        folder.path(),
+        "policy.toml",
+        "\u{feff}[transcripts]\r\ndefault_ttl_secs = 2592000\r\n",
+    )?;
     let preview = waggle(&dev, &data, &["policy", "apply", &policy, "--dry-run"]).await?;
     assert_eq!(preview["due"]["archived"], 1, "the reply that no memory rests on");
     let swept = waggle(&dev, &data, &["transcript", "sweep"]).await?;
@@ -94,7 +98,7 @@ async fn format_1_turns_survive_a_year_and_age_only_under_a_policy() -> Result<(
 async fn a_turn_ages_with_its_memories_only_where_the_policy_says_so() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let data = folder.path().join("data");
-    let text = "[transcripts.namespaces.\"brief/*\"]\nage_when_expired = true\n";
+    let text = "[transcripts.namespaces.\"brief/*\"]\ndefault_ttl_secs = 2592000\nage_when_expired = true\n";
     let dev = start_after(&data, 0, &["--policy", &write(folder.path(), "policy.toml", text)?])?;
     let site = Site::of(&dev.ready)?;
     for (project, text, valid_to) in [

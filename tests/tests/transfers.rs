@@ -374,6 +374,8 @@ async fn a_refused_export_leaves_no_file_and_says_why() -> Result<()> {
     let secret = json!({
         "label": "Token", "content": "the token is ghp_abcdefghijklmnopqrstuvwxyz0123456789", "node_type": "note",
     });
+    let unmasked = json!({"policy": "[redaction]\nmask = []\n"});
+    world.admin("/api/admin/policy?tenant_id=dev", unmasked).await?;
     client.call("store_node", secret).await?.ok()?;
     let (status, answer) = world.export(&world.dev.api_key, "format=json").await?;
     ensure!(status == StatusCode::BAD_REQUEST, "{status}: {answer}");

@@ -61,7 +61,7 @@ export class Client {
         this.#gateway = new Gateway(options, this.#user);
     }
 
-    /** A client that stores and finds only this user's memories, and those without a project. */
+    /** A client that stores and finds only this user's memories, and also finds those of `PROJECT/users`. */
     forUser(userId: Id): Client {
         const client = new Client({ ...this.#options, userId });
         client.#deletedTurns = this.#deletedTurns;

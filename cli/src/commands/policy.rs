@@ -91,7 +91,7 @@ fn applied(reply: &Value) -> String {
         let (archived, pruned) = (cell(&due["archived"]), cell(&due["pruned"]));
         format!("transcripts due: {bound}{archived} to archive, {bound}{pruned} to prune")
     } else {
-        "no [transcripts] section: this policy ages nothing".to_owned()
+        "no default_ttl_secs under [transcripts]: this policy ages nothing".to_owned()
     };
     if reply["applied"] == true {
         format!("{effect}\ninstalled version {}\n", cell(&reply["version"]))

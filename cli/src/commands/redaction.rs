@@ -12,15 +12,19 @@ use waggle_client::failure::{self, Failure};
 use waggle_client::output::{OutputArgs, cell, print_error, table};
 use waggle_config::policy_file::{self, FILE_BYTES_MAX, Owner};
 use waggle_domain::base::encoding::{LineEndings, decode};
-use waggle_domain::base::scope::namespace_of;
+use waggle_domain::base::scope::{name_key, namespace_of};
 use waggle_domain::governance::policy::{Pattern, Policies, Policy};
+use waggle_domain::governance::projects::PolicyView;
 use waggle_domain::governance::redaction::Action;
-use waggle_formats::redaction::{ImportRedactor, Pass, covers};
+use waggle_domain::graph::deleted_source::DeletedSource;
+use waggle_domain::graph::record::Record;
+use waggle_formats::redaction::{ImportRedactor, Pass};
 use waggle_formats::{backup, check};
 
 const SAMPLE_BYTES_MAX: usize = 16 << 20;
 /// How many records a scan names.
 const LISTED_MAX: usize = 1_000;
+const HIDDEN_TURNS_PER_CALL: usize = 100;
 const PROGRESS_EVERY: u64 = 100_000;
 
 #[derive(clap::Subcommand)]
@@ -69,7 +73,8 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
 fn try_sample(args: &Test) -> Result<()> {
     let policies = policies_of(&args.file)?;
     let namespace = namespace_of(&args.namespace);
-    if !covers(&policies, &namespace) {
+    let mut pass = Pass::for_report(&policies);
+    if !pass.covers(&args.namespace) {
         let what = format!(
             "{} has no redaction rule for the namespace '{namespace}'",
             args.file.display()
@@ -82,9 +87,8 @@ fn try_sample(args: &Test) -> Result<()> {
         Some(path) => read_file(path, SAMPLE_BYTES_MAX)?,
         None => read_text(io::stdin().lock(), SAMPLE_BYTES_MAX).context("read stdin")?,
     };
-    let mut pass = Pass::for_report(&policies);
-    pass.text(&namespace, "the sample", &mut text)?;
-    let rules = rules_json(pass.counts());
+    pass.text(&args.namespace, "the sample", &mut text)?;
+    let rules = rules_json(&counts_of(&pass));
     let refused = pass.counts().keys().any(|(_, action)| *action == Action::Refuse);
     let report = json!({"namespace": namespace, "text": text, "refused": refused, "rules": rules});
     args.output.show(&report, || {
@@ -97,24 +101,36 @@ fn try_sample(args: &Test) -> Result<()> {
     })
 }
 
+/// Matches by the name and the action of their rule.
+type Counts = BTreeMap<(String, Action), u64>;
+
+fn counts_of(pass: &Pass<'_>) -> Counts {
+    let counts = pass.counts().iter();
+    counts
+        .map(|((rule, action), count)| (((*rule).to_owned(), *action), *count))
+        .collect()
+}
+
 #[derive(Default)]
-struct Findings<'a> {
-    counts: BTreeMap<(&'a str, Action), u64>,
+struct Findings {
+    counts: Counts,
     scanned: u64,
     /// Records with a match of any rule, and the names of the first of them.
     matching: u64,
     listed: Vec<String>,
+    /// The names of the turns whose hidden words the export lacks, by ID.
+    with_hidden_words: Vec<(String, String)>,
 }
 
-impl<'a> Findings<'a> {
-    fn add(&mut self, pass: &Pass<'a>, name: impl FnOnce() -> String) {
+impl Findings {
+    fn add(&mut self, counts: Counts, name: impl FnOnce() -> String) {
         self.scanned += 1;
-        for (rule, count) in pass.counts() {
-            *self.counts.entry(*rule).or_default() += *count;
-        }
-        if !pass.counts().is_empty() {
+        if !counts.is_empty() {
             self.matching += 1;
             self.listed.extend((self.listed.len() < LISTED_MAX).then(name));
+        }
+        for (rule, count) in counts {
+            *self.counts.entry(rule).or_default() += count;
         }
     }
 }
@@ -139,6 +155,7 @@ fn scan(args: &Scan) -> Result<()> {
         _ => searched?,
     };
     search_trash(&args.client.public()?, &policies, &args.namespace, &mut found)?;
+    search_hidden_words(&args.client.public()?, &policies, &mut found)?;
     let rules = rules_json(&found.counts);
     let report = json!({
         "records_scanned": found.scanned,
@@ -165,7 +182,7 @@ fn scan(args: &Scan) -> Result<()> {
     Err(failure.next("see the runbook in docs/operate/redaction.md").into())
 }
 
-fn search<'a>(export: impl Read, policies: &'a Policies, wanted: &Pattern) -> Result<Findings<'a>> {
+fn search(export: impl Read, policies: &PolicyView, wanted: &Pattern) -> Result<Findings> {
     let mut reader =
         backup::Reader::open(export, backup::Options { allow_dangling: true }).context("read the export")?;
     let (mut redactor, mut found) = (ImportRedactor::default(), Findings::default());
@@ -176,24 +193,56 @@ fn search<'a>(export: impl Read, policies: &'a Policies, wanted: &Pattern) -> Re
             print_error(&format!("{read} records read"));
         }
         if !redactor
-            .namespaces_of(&record, &|_| None)
+            .projects_of(&record, &|_| None)
             .iter()
-            .any(|namespace| is_wanted(policies, wanted, namespace))
+            .any(|project| is_wanted(policies, wanted, project))
         {
+            continue;
+        }
+        if let Record::Turn(turn, _) = &mut record
+            && !DeletedSource::detach(turn).is_empty()
+        {
+            found
+                .with_hidden_words
+                .push((turn.id.to_string(), check::name(&record)));
             continue;
         }
         let mut pass = Pass::for_report(policies);
         redactor.redact(&mut pass, &mut record, &|_| None)?;
-        found.add(&pass, || check::name(&record));
+        found.add(counts_of(&pass), || check::name(&record));
     }
     Ok(found)
 }
 
-fn is_wanted(policies: &Policies, wanted: &Pattern, namespace: &str) -> bool {
-    covers(policies, namespace) && Pattern::covering(namespace).any(|pattern| pattern == *wanted)
+fn is_wanted(policies: &PolicyView, wanted: &Pattern, project: &str) -> bool {
+    let is_covered = |name: &String| Pattern::covering(name).any(|pattern| pattern == *wanted);
+    Pass::for_report(policies).covers(project) && [namespace_of(project), name_key(project)].iter().any(is_covered)
 }
 
-fn search_trash<'a>(client: &Client, policies: &'a Policies, wanted: &Pattern, found: &mut Findings<'a>) -> Result<()> {
+/// Only the server has those, so it counts their matches.
+fn search_hidden_words(client: &Client, policies: &PolicyView, found: &mut Findings) -> Result<()> {
+    let policy = policy_file::render(&policies.settings.cluster);
+    for turns in std::mem::take(&mut found.with_hidden_words).chunks(HIDDEN_TURNS_PER_CALL) {
+        let ids = Vec::from_iter(turns.iter().map(|(id, _)| id));
+        let response = client.post(
+            "/api/transcripts/matches",
+            &json!({"policy": policy, "transcript_ids": ids}),
+        )?;
+        let matches = response["found"].as_array().context("read the response")?;
+        for (id, name) in turns {
+            let mut counts = Counts::new();
+            for one in matches.iter().filter(|one| one["transcript_id"] == *id) {
+                let action = Action::ALL.into_iter().find(|action| one["action"] == action.word());
+                let rule = (cell(&one["rule"]), action.context("read the response")?);
+                counts.insert(rule, one["matches"].as_u64().unwrap_or_default());
+            }
+            found.add(counts, || name.clone());
+        }
+    }
+    Ok(())
+}
+
+fn search_trash(client: &Client, policies: &PolicyView, wanted: &Pattern, found: &mut Findings) -> Result<()> {
     let mut after = String::new();
     loop {
         let page = match client.get(&format!("/api/trash?with_texts=true&limit=200{after}")) {
@@ -210,21 +259,23 @@ fn search_trash<'a>(client: &Client, policies: &'a Policies, wanted: &Pattern, f
             page => page?,
         };
         for item in page["items"].as_array().into_iter().flatten() {
-            let (namespace, mut pass) = (
-                namespace_of(item["project"].as_str().unwrap_or_default()),
-                Pass::for_report(policies),
-            );
-            if is_wanted(policies, wanted, &namespace) {
-                for text in item["texts"].as_array().into_iter().flatten().filter_map(Value::as_str) {
-                    match serde_json::from_str::<Value>(text) {
-                        Ok(Value::Object(_)) => pass.json_text(&namespace, "metadata", &mut text.to_owned())?,
-                        _ => drop(pass.text(&namespace, "text", &mut text.to_owned())?),
-                    }
-                }
-                found.add(&pass, || {
-                    format!("{} {} in the trash", cell(&item["kind"]), cell(&item["id"]))
-                });
+            let project = item["project"].as_str().unwrap_or_default();
+            let mut pass = Pass::for_report(policies);
+            if !is_wanted(policies, wanted, project) {
+                continue;
             }
+            let name = format!("{} {} in the trash", cell(&item["kind"]), cell(&item["id"]));
+            if item["kind"] == "turn" {
+                found.with_hidden_words.push((cell(&item["id"]), name));
+                continue;
+            }
+            for text in item["texts"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+                match serde_json::from_str::<Value>(text) {
+                    Ok(Value::Object(_)) => pass.json_text(project, "metadata", &mut text.to_owned())?,
+                    _ => drop(pass.text(project, "text", &mut text.to_owned())?),
+                }
+            }
+            found.add(counts_of(&pass), || name);
         }
         let Some(next) = page["next"].as_str() else {
             return Ok(());
@@ -233,7 +284,7 @@ fn search_trash<'a>(client: &Client, policies: &'a Policies, wanted: &Pattern, f
     }
 }
 
-fn rules_json(counts: &BTreeMap<(&str, Action), u64>) -> Vec<Value> {
+fn rules_json(counts: &Counts) -> Vec<Value> {
     counts
         .iter()
         .map(|((rule, action), matches)| json!({"rule": rule, "action": action.word(), "matches": matches}))
@@ -246,21 +297,21 @@ fn rules_table(rules: &[Value]) -> String {
     table(&["RULE", "ACTION", "MATCHES"], &rows)
 }
 
-fn policies_of(path: &Path) -> Result<Policies> {
+fn policies_of(path: &Path) -> Result<PolicyView> {
     parse(&read_file(path, FILE_BYTES_MAX)?, &path.display().to_string())
 }
 
-fn parse(text: &str, name: &str) -> Result<Policies> {
+fn parse(text: &str, name: &str) -> Result<PolicyView> {
     let file = policy_file::parse(text, Owner::Cluster).map_err(|problems| {
         Failure::new(
             failure::USAGE,
             format!("{name} is invalid:\n  {}", problems.join("\n  ")),
         )
     })?;
-    Ok(Policies {
+    Ok(PolicyView::new(Policies {
         tenant: Policy::default(),
         cluster: file.policy,
-    })
+    }))
 }
 
 fn read_file(path: &Path, bytes_max: usize) -> Result<String> {

@@ -46,9 +46,9 @@ pub(crate) enum Verb {
         feed: FeedArgs,
         /// NAME, PREFIX/*, *, or .all for the team's lines. A project's name is its namespace.
         pattern: String,
-        /// Which way data may flow. `none` excludes the namespaces from a wider rule.
-        #[arg(long, value_enum, default_value = "both")]
-        direction: Direction,
+        /// Which way data may flow. `none` excludes the namespaces from a wider rule. Default: both, and send for a read-only project.
+        #[arg(long, value_enum)]
+        direction: Option<Direction>,
         /// Include verbatim conversation turns.
         #[arg(long)]
         turns: bool,
@@ -72,11 +72,11 @@ pub(crate) enum Verb {
         #[arg(long)]
         dry_run: bool,
     },
-    /// Remove a share rule. Each site keeps what it has received.
+    /// Stop sharing projects, whatever broader rules say, until `share` names them again. Each site keeps what it has received.
     Unshare {
         #[command(flatten)]
         feed: FeedArgs,
-        /// The pattern of the rule.
+        /// A project, or a pattern such as `acme/*`.
         pattern: String,
     },
     /// List the peers.
@@ -224,7 +224,7 @@ impl FeedArgs {
 
     /// Whether the operator wants to send the deletions from before format 3, if the rule would start to send any.
     fn ask_about_old_deletions(&self, share: &Share) -> Result<bool> {
-        let trial = json!({"tenant": share.tenant, "rule": share.rule, "dry_run": true});
+        let trial = json!({"tenant": share.tenant, "rule": share.rule, "is_default_direction": share.is_default_direction, "dry_run": true});
         let planned = self
             .peer
             .common
@@ -296,6 +296,8 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
             dry_run,
             send_old_deletions,
         } => {
+            let is_default_direction = direction.is_none();
+            let direction = direction.unwrap_or(Direction::Both);
             let send = matches!(direction, Direction::Both | Direction::Send);
             let receive = matches!(direction, Direction::Both | Direction::Receive);
             let rule = Some(Rule {
@@ -310,6 +312,7 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
                 rule,
                 dry_run,
                 send_old_deletions,
+                is_default_direction,
             };
             if !dry_run && !send_old_deletions && std::io::stdin().is_terminal() && std::io::stdout().is_terminal() {
                 share.send_old_deletions = feed.ask_about_old_deletions(&share)?;
@@ -337,8 +340,7 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
             },
             |shared| {
                 tables::shared(shared, false)
-                    + "The rule is removed. The peer keeps what it has received, and from now on gets only what the remaining\n\
-                       rules allow. Removing an exclusion lets a broader rule send its namespaces.\n"
+                    + "These projects stay here until `waggle site share` names them again. The peer keeps what it has received.\n"
             },
         ),
         Verb::RotateKey(common) => common.show(|client| client.post("/api/admin/site-key", &json!({})), tables::rotated),

@@ -209,7 +209,7 @@ fn ageing_note(reply: &Value) -> &'static str {
     if reply["ageing"] == true {
         ""
     } else {
-        "ageing is off: no [transcripts] policy is installed\n"
+        "ageing is off: no policy sets default_ttl_secs under [transcripts]\n"
     }
 }
 

@@ -83,9 +83,23 @@ impl Bootstrap<'_> {
         .await
     }
 
-    /// Creates a team's tenant, which masks credentials. One that exists stays as it is. In a new cluster that is the cluster's
-    /// policy, because a tenant's own would override the rules that an operator adds there.
-    pub(super) async fn team(&mut self, tenant: &str, is_new_cluster: bool) -> Result<()> {
+    /// Lets the tenant of `waggle dev` share every project, unless it has a list. One person tries things out there.
+    pub(crate) async fn share_all(&mut self, tenant: &str) -> Result<()> {
+        let request = PolicyRequest {
+            principal: PRINCIPAL.to_owned(),
+            tenant: tenant.to_owned(),
+            first_list: vec!["*".to_owned()],
+            ..PolicyRequest::default()
+        };
+        self.meta
+            .administer_policy(request)
+            .await
+            .context("list the projects")?;
+        Ok(())
+    }
+
+    /// Creates a team's tenant. One that exists stays as it is.
+    pub(super) async fn team(&mut self, tenant: &str) -> Result<()> {
         let request = FindTenantRequest {
             tenant_id: tenant.to_owned(),
         };
@@ -97,22 +111,7 @@ impl Bootstrap<'_> {
         if found.into_inner().tenant.is_some() {
             return Ok(());
         }
-        self.tenant(tenant, tenant).await?;
-        let request = PolicyRequest {
-            principal: PRINCIPAL.to_owned(),
-            tenant: if is_new_cluster {
-                String::new()
-            } else {
-                tenant.to_owned()
-            },
-            file: Some("[redaction]\nmask = [\"credentials\"]\n".to_owned()),
-            ..PolicyRequest::default()
-        };
-        self.meta
-            .administer_policy(request)
-            .await
-            .context("turn on the masking of credentials")?;
-        Ok(())
+        self.tenant(tenant, tenant).await
     }
 
     /// A team's first administrator. Returns the ID of that person's key, which has no secret.

@@ -246,6 +246,7 @@ async fn serve(args: Args, settings: settings::Settings) -> Result<()> {
     if let Some(text) = policy_text {
         policy::install(channel.clone(), text).await?;
     }
+    bootstrap.share_all(TENANT).await?;
     let public_host = args.public_hosts.first().cloned();
     let gateway = Gateway::bind(GatewayOptions {
         public: Listen::plain(args.listen),

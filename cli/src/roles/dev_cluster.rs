@@ -215,7 +215,9 @@ async fn developer_key(layout: &Layout, cluster: &Value, clock: Arc<dyn Clock>) 
         pepper: &pepper,
         clock: &*clock,
     };
-    bootstrap.developer(&layout.dev_key(), dev::TENANT).await
+    let key = bootstrap.developer(&layout.dev_key(), dev::TENANT).await?;
+    bootstrap.share_all(dev::TENANT).await?;
+    Ok(key)
 }
 
 fn announce(wanted: &Wanted, layout: &Layout, ports: &Ports, processes: &Processes, key: &str) -> Result<String> {

@@ -141,6 +141,7 @@ pub(super) fn configure(gateway: Gateway, config: &GatewayConfig, tasks: &Tasks)
         .with_warnings(config.warnings())
         .with_downloads(config.downloads().map(downloads).transpose()?)
         .with_tenant_admin(config.tenant_admin())
+        .with_backup_choice(config.backup())
         .with_follower_reads(config.follower_reads());
     super::hooks::load_and_watch(gateway.hooks(), config.hooks_file().map(Path::to_owned), tasks)?;
     if let Some(oidc) = config.oidc() {

@@ -55,7 +55,7 @@ pub(crate) struct Args {
     /// Listen address for status, metrics and the operator's commands. Default: 127.0.0.1:7701.
     #[arg(long, value_name = "ADDR")]
     admin_listen: Option<SocketAddr>,
-    /// Back up continuously to a directory, or to s3://BUCKET/PREFIX.
+    /// Back up continuously to a directory, or to s3://BUCKET/PREFIX. The first start with a public URL needs this, or `none`.
     #[arg(long, value_name = "LOCATION")]
     backup_to: Option<String>,
     /// Bases to keep, of which one is taken every six hours.
@@ -83,10 +83,25 @@ pub(crate) struct Args {
     json: bool,
 }
 
+const NO_BACKUP: &str = "none";
+
 impl Args {
     fn root(&self) -> PathBuf {
         let default = || context::default_data_dir().with_file_name("waggle-standalone");
         self.data.clone().unwrap_or_else(default)
+    }
+
+    fn backup_location(&self) -> Option<&str> {
+        self.backup_to.as_deref().filter(|to| *to != NO_BACKUP)
+    }
+
+    /// The value of `gateway.backup`.
+    fn backup_choice(&self) -> &'static str {
+        match self.backup_to.as_deref() {
+            Some(NO_BACKUP) => "none",
+            None if config::public_host(&self.url).is_some() => "undecided",
+            _ => "scheduled",
+        }
     }
 
     fn acme(&self, dir: &DataDir, clock: &Arc<dyn Clock>) -> Result<Option<Acme>> {
@@ -108,6 +123,12 @@ pub(crate) fn run(args: &Args, follower: &Backup<impl FnOnce() + Send + 'static>
     let clock: Arc<dyn Clock> = Arc::new(System::new());
     let root = args.root();
     refuse_cluster(&DataDir::new(&root))?;
+    // A server that has run before must come up again, and shows a condition instead.
+    if args.backup_choice() == "undecided" && !DataDir::new(&root).started().exists() {
+        let what = "a server with a public URL needs a backup, or the loss of its disk loses everything";
+        let next = "pass --backup-to with a directory on another disk, with s3://BUCKET/PREFIX, or with none";
+        return Err(Failure::new(failure::USAGE, what).next(next).into());
+    }
     let home = Home::claim(&root, &*clock)?;
     let acme = args.acme(&home.claimed.dir, &clock)?;
     let config::Settings {
@@ -136,8 +157,7 @@ pub(crate) fn run(args: &Args, follower: &Backup<impl FnOnce() + Send + 'static>
     let mut options: Vec<String> = recipients.chain([format!("--keep={}", args.backup_keep)]).collect();
     options.extend(args.json.then(|| "--json".to_owned()));
     let backup = args
-        .backup_to
-        .as_deref()
+        .backup_location()
         .map(|to| (follower.prepare)(home.claimed.dir.root(), to, &options));
     let backup = backup.transpose()?;
     dev::runtime()?.block_on(Box::pin(serve(
@@ -333,7 +353,7 @@ async fn first_link(
     if invited_file(&home.claimed.dir).exists() {
         return Ok(None);
     }
-    bootstrap.team(tenant, home.claimed.is_new).await?;
+    bootstrap.team(tenant).await?;
     if config.oidc().is_some() || config.sign_in().is_none() {
         return Ok(None);
     }
@@ -360,7 +380,7 @@ fn banner(
     } else {
         ""
     };
-    let backup = match &args.backup_to {
+    let backup = match args.backup_location() {
         Some(location) => {
             let mut needed = vec![dir.pepper(), dir.cluster_secret(), config::file(dir)];
             needed.extend(args.certificate_file.iter().chain(&args.certificate_key_file).cloned());

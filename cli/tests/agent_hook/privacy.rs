@@ -75,11 +75,10 @@ fn folder(machine: &Machine<'_>, place: &str, name: &str) -> PathBuf {
     dir
 }
 
-fn walk_the_table(has_list: bool) {
+#[test]
+fn the_manual_says_who_reads() {
     let team = Team::start("");
-    if has_list {
-        list_repositories(&team);
-    }
+    list_repositories(&team);
     let (ana, ben) = (colleague(&team, "ana"), colleague(&team, "ben"));
     let rows = MANUAL
         .lines()
@@ -113,19 +112,9 @@ fn walk_the_table(has_list: bool) {
                 [true, false] => "Only you",
                 [false, false] => "Nobody",
             };
-            assert_eq!(readers, row[if has_list { 2 } else { 3 }], "{way}: {}", row[1]);
+            assert_eq!(readers, row[2], "{way}: {}", row[1]);
         }
     }
-}
-
-#[test]
-fn the_manual_says_who_reads_with_a_list() {
-    walk_the_table(true);
-}
-
-#[test]
-fn the_manual_says_who_reads_without_a_list() {
-    walk_the_table(false);
 }
 
 #[test]
@@ -276,7 +265,7 @@ fn a_note_without_a_project_says_how_to_store_it_for_the_repository() {
         command
     };
     let added = in_repository(&["memory", "add", "Moor to port"]).output().unwrap();
-    assert!(stdout(&added).contains("every end user"), "{}", stdout(&added));
+    assert!(stdout(&added).contains("It is personal"), "{}", stdout(&added));
     assert!(
         stderr(&added).contains("--project h.org/sea/port"),
         "{}",

@@ -25,13 +25,18 @@ impl Client {
         Ok(me)
     }
 
-    /// Where a conversation belongs that has only a folder's name. Without personal memory, that is still the project. So it is for
-    /// a work tree whose name the tenant has listed.
     pub(crate) fn personal_project_or(&self, folder: &str, is_work_tree: bool) -> Result<String> {
-        let me = self.me()?;
-        let aliased = me.repository_aliases.iter().flat_map(|alias| alias.split('='));
-        let mut listed = me.repositories.iter().flatten().map(String::as_str).chain(aliased);
-        let person = me
+        self.me()?.project_of_folder(folder, is_work_tree)
+    }
+}
+
+impl Me {
+    /// Where a conversation belongs that has only a folder's name. For a work tree whose name the tenant has listed, that is the project.
+    /// Any other needs personal memory.
+    pub(crate) fn project_of_folder(&self, folder: &str, is_work_tree: bool) -> Result<String> {
+        let aliased = self.repository_aliases.iter().flat_map(|alias| alias.split('='));
+        let mut listed = self.repositories.iter().map(String::as_str).chain(aliased);
+        let person = self
             .personal_project
             .as_deref()
             .and_then(person_of)
@@ -39,12 +44,10 @@ impl Client {
         Ok(match person {
             Some(person) if !is_work_tree => person.project(),
             Some(person) if !listed.any(|name| name_key(name) == name_key(folder)) => personal_project(&person, folder),
+            None if !crate::sharing::is_listed(self, folder, is_work_tree) => return Err(not_listed().into()),
             _ => folder.to_owned(),
         })
     }
-}
-
-impl Me {
     /// Whether a project lies at or below a restricted name.
     pub(crate) fn restricts(&self, project: &str) -> bool {
         let below = format!("{}/", name_key(project));
@@ -52,4 +55,10 @@ impl Me {
             .iter()
             .any(|name| below.starts_with(&format!("{}/", name_key(name))))
     }
+}
+
+fn not_listed() -> Failure {
+    let what = "this folder is no shared repository, and the key has no personal memory to keep its conversations in";
+    Failure::new(failure::USAGE, what)
+        .next("name a project with --project, or if the key is yours alone, run `waggle whoami --claim`")
 }

@@ -19,7 +19,7 @@ mod work_tree;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use serde_json::{Value, json};
 use waggle_config::limits::{QUERY_BYTES_MAX, SCOPE_PART_BYTES_MAX};
 use waggle_domain::base::encoding::{LineEndings, decode};
@@ -38,7 +38,7 @@ use crate::{prompt_author, sharing};
 use background::Queue;
 use context::Prompt;
 use conversation::Conversation;
-use gateway::{Recalled, Wanted, call_gateway, is_listed};
+use gateway::{Recalled, Wanted, call_gateway, last_known_me};
 use recorder::Recorder;
 use spool::Spool;
 use work_tree::WorkTree;
@@ -257,8 +257,19 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     });
 
     let only_listed = args.only_listed || sharing::sends_only_listed();
-    if only_listed && !conversation.unlocked(|| is_listed(args, &spool, &project, event))? {
-        return Ok(());
+    let is_decided = !only_listed && args.project.is_some();
+    let me = if is_decided {
+        None
+    } else {
+        conversation.unlocked(|| anyhow::Ok(last_known_me(args, &spool, event)))?
+    };
+    let is_repository = !project.is_personal || project.is_work_tree;
+    match &me {
+        Some(_) if only_listed && !is_repository => return Ok(()),
+        Some(me) if sharing::is_listed(me, &project.name, is_repository) => {}
+        Some(me) if only_listed || me.personal_project.is_none() => return Ok(()),
+        None if only_listed => bail!("the list of repositories is not known yet, so nothing is recorded"),
+        Some(_) | None => {}
     }
     if event == Event::Subagent {
         // Subagents start side by side, so the lock is released.
@@ -272,6 +283,9 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
         if project.is_work_tree {
             scope[spool::IS_WORK_TREE] = json!(true);
         }
+    }
+    if me.is_none() && !is_decided {
+        scope[spool::IS_UNCHECKED] = json!(true);
     }
     if !conversation.entered.is_empty() {
         scope[spool::ENTERED] = json!(conversation.entered);

@@ -8,13 +8,13 @@ use crate::client::percent;
 use crate::output::{cell, table};
 
 pub(super) const NOTES_PATH: &str = "/api/admin/team/end-user-notes";
-pub(super) const REDACTION_ADVICE: &str = "to mask credentials, an operator adds `mask = [\"credentials\"]` under `[redaction]` to \
+pub(super) const REDACTION_ADVICE: &str = "to mask credentials, an operator sets `mask = [\"credentials\"]` under `[redaction]` in \
                                            the output of `waggle policy show`, and passes that to `waggle policy apply`";
 
 #[derive(clap::Subcommand)]
 #[non_exhaustive]
 pub enum Verb {
-    /// List the notes without a project, which every end user can read. Empty in a tenant without end users.
+    /// List the notes without a project that every end user can read, from before release 0.9.0. Empty in a tenant without end users.
     List(Common),
     /// Keep notes from end users. The team reads them as before.
     Team(Notes),

@@ -122,6 +122,15 @@ pub fn run(verb: Verb) -> Result<()> {
     }
 }
 
+impl Create {
+    /// The original Waggle's calls name no project, and a person's would then be personal.
+    #[must_use]
+    pub fn for_a_service(mut self) -> Self {
+        self.service = self.person.is_none();
+        self
+    }
+}
+
 fn create(args: &Create) -> Result<()> {
     let mut body = json!({"name": args.name, "scopes": args.scopes, "expires_in_days": args.expires_in_days});
     if let Some(tenant) = &args.tenant_id {

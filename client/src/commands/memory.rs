@@ -9,6 +9,7 @@ use anyhow::Result;
 use serde_json::{Map, Value, json};
 use waggle_config::limits::{TOKEN_BUDGET_DEFAULT, TOKEN_BUDGET_MAX};
 use waggle_domain::base::owner::person_of;
+use waggle_formats::foreign::{has_unclosed_private, private_ranges, without_private_ranges};
 
 use crate::client::{ClientArgs, percent};
 use crate::failure::{self, Failure};
@@ -143,8 +144,9 @@ pub fn run(verb: Verb) -> Result<()> {
         Verb::Add(args) => {
             let mut arguments = Map::new();
             let mut content = args.content.clone();
-            if content.to_ascii_lowercase().contains("</private>") {
-                content = waggle_formats::foreign::without_private(&content);
+            // The label is made of the content. The gateway refuses a tag that is not closed.
+            if !has_unclosed_private(&content) && !private_ranges(&content).is_empty() {
+                content = without_private_ranges(&content);
                 print_error("note: the text between <private> tags is left out");
             }
             let label = args.label.clone().unwrap_or_else(|| label_of(&content));

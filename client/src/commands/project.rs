@@ -15,7 +15,7 @@ use super::repository::{self, Change, Describe, Names, Rename, name};
 pub enum Verb {
     /// List the projects and who reads each, or what one person reads.
     List(List),
-    /// Share projects such as `sales`, or repositories, or resume finished ones. Once there is a list, conversations anywhere else are personal.
+    /// Share projects such as `sales`, or repositories, or resume finished ones. Conversations anywhere else are personal.
     Add(Add),
     /// Show or change the members of a project.
     Members(Members),

@@ -20,7 +20,7 @@ use crate::output::{Detail, decode, print_error, table};
 pub enum Verb {
     /// List the shared repositories and their other names.
     List(Common),
-    /// Share repositories, or projects such as `sales`. Once there is a list, conversations anywhere else are personal.
+    /// Share repositories, or projects such as `sales`. Conversations anywhere else are personal.
     Add(Names),
     /// Stop sharing new conversations of repositories. What is stored stays.
     Remove(Names),
@@ -71,7 +71,7 @@ pub struct Describe {
 
 #[derive(Deserialize)]
 struct Team {
-    repositories: Option<Vec<String>>,
+    repositories: Vec<String>,
     aliases: Vec<String>,
     #[serde(default)]
     descriptions: Vec<String>,
@@ -107,7 +107,7 @@ impl Team {
     fn as_projects(&self) -> Value {
         let list = self.list();
         let mut projects = Vec::new();
-        for name in self.repositories.iter().flatten() {
+        for name in self.repositories.iter() {
             let other_names = list.names_of(name).into_iter().filter(|other| *other != name_key(name));
             projects.push(json!({
                 "name": name,
@@ -122,7 +122,7 @@ impl Team {
     /// The table of release 0.5.0: a row for each entry, and then one for each further name.
     fn to_repository_table(&self) -> String {
         let list = self.list();
-        let mut names = Vec::from_iter(self.repositories.iter().flatten().map(String::as_str));
+        let mut names = Vec::from_iter(self.repositories.iter().map(String::as_str));
         for (name, _) in self.descriptions.iter().filter_map(|one| one.split_once('=')) {
             if !names.iter().any(|listed| name_key(listed) == name_key(name)) {
                 names.push(name);
@@ -135,12 +135,8 @@ impl Team {
         for (name, project) in self.aliases.iter().filter_map(|alias| alias.split_once('=')) {
             rows.push(vec![name.to_owned(), project.to_owned(), String::new()]);
         }
-        let elsewhere = match self.repositories {
-            Some(_) => "Conversations anywhere else are personal.\n",
-            None => "There is no list, so every repository is shared.\n",
-        };
         let listed = table(&["REPOSITORY", "USES THE MEMORY OF", "DESCRIPTION"], &rows);
-        listed + elsewhere + &self.no_longer_shared("repository")
+        listed + listing::ELSEWHERE + &self.no_longer_shared("repository")
     }
 
     fn no_longer_shared(&self, command: &str) -> String {
@@ -286,7 +282,7 @@ fn change_list(client: &Client, tenant: &str, change: &Change<'_>) -> Result<(Va
 pub(super) fn replace_list(client: &Client, tenant: &str, change: &Change<'_>) -> Result<Value> {
     let mut response = client.get(&format!("/api/admin/team?tenant_id={tenant}"))?;
     let before: Team = decode(&response)?;
-    let listed = before.repositories.clone().unwrap_or_default();
+    let listed = before.repositories.clone();
     let has = |list: &[String], name: &String| list.iter().any(|other| name_key(other) == name_key(name));
     let without = |names: &[String]| Vec::from_iter(listed.iter().filter(|name| !has(names, name)).cloned());
     let body = match change {
@@ -324,6 +320,6 @@ pub(super) fn after_change(client: &Client, tenant: &str, edited: &Value) -> Res
         Err(error) if listing::is_unsupported(&error) => team.as_projects(),
         Err(error) => return Err(error),
     };
-    let projects = listing::to_table(&decode::<Vec<_>>(&response["projects"])?, team.repositories.is_some());
+    let projects = listing::to_table(&decode::<Vec<_>>(&response["projects"])?);
     Ok((response, projects + &team.no_longer_shared("project")))
 }

@@ -55,7 +55,7 @@ pub(super) fn personal_memory(me: &Me) -> &'static str {
     match me.kind.as_str() {
         _ if me.personal_project.is_some() => "has personal memory, which takes conversations outside repositories",
         _ if me.person.id.is_empty() => "has no personal memory until the cluster's upgrade is finalized",
-        "unclaimed" => "shares conversations outside repositories; if it is yours alone, run `waggle whoami --claim`",
+        "unclaimed" => "has no personal memory; if it is yours alone, run `waggle whoami --claim`",
         _ => "belongs to a service, and has no personal memory",
     }
 }

@@ -1,3 +1,5 @@
+use waggle_domain::governance::projects::List;
+
 use super::*;
 
 const SAMPLE: &str = r#"
@@ -121,8 +123,23 @@ fn a_file_replaces_its_sections_and_keeps_share_rules() {
 }
 
 #[test]
+fn a_file_ends_no_protection_by_omitting_it() {
+    let first = "[redaction]\nmask = ['email']\n[approvals]\nhold = true\n[trash]\ndays = 30\n[repositories]\nshared = ['shop']\n";
+    let mut policy = parse(first, Owner::Tenant).unwrap().policy;
+    let before = policy.clone();
+    parse("", Owner::Tenant).unwrap().apply_to(&mut policy);
+    assert_eq!(policy, before);
+
+    parse("[redaction]\n[approvals]\n[trash]\n[repositories]\n", Owner::Tenant)
+        .unwrap()
+        .apply_to(&mut policy);
+    assert_eq!(policy.texts.keys().collect::<Vec<_>>(), ["repositories.shared"]);
+    assert_eq!(policy.resolve("approvals.hold", ""), None);
+}
+
+#[test]
 fn an_explanation_names_the_table_that_decided() {
-    let explained = explain(&policies(TENANT, CLUSTER), "team/x");
+    let explained = explain(&policies(TENANT, CLUSTER), &List::default().names_for_rules("team/x"));
     let source = |name: &str| explained.iter().find(|one| one.name == name).unwrap().source.clone();
     assert_eq!(source(settings::TTL.name), r#"tenant [transcripts.namespaces."*"]"#);
     assert_eq!(
@@ -135,11 +152,13 @@ fn an_explanation_names_the_table_that_decided() {
 #[test]
 fn an_explanation_gives_the_defaults_that_are_enforced() {
     let value = |policies: &Policies, name: &str| {
-        let found = explain(policies, "").into_iter().find(|one| one.name == name);
+        let found = explain(policies, &List::default().names_for_rules(""))
+            .into_iter()
+            .find(|one| one.name == name);
         found.unwrap().value
     };
     let mut all = policies("", "");
-    assert!(value(&all, "users.refuse_other_case").starts_with("true #"));
+    assert_eq!(value(&all, "redaction.mask"), r#"["credentials"]"#);
     assert_eq!(value(&all, "repair.in_place"), "false");
     // What a cluster gets that is created with format 6.
     all.cluster

@@ -26,6 +26,16 @@ pub(super) fn look(declarations: &str) -> Look {
     look
 }
 
+/// Whether the rules in a block with this start hold on every screen.
+fn always_applies(prelude: &str) -> bool {
+    let prelude = prelude.trim().to_ascii_lowercase();
+    if let Some(media) = prelude.strip_prefix("@media") {
+        let is_screen = |query: &str| matches!(query.trim().trim_start_matches("only "), "screen" | "all");
+        return media.split(',').any(is_screen);
+    }
+    prelude.starts_with("@layer") || prelude.starts_with("@supports (")
+}
+
 /// The rules of a page's own style sheets whose selector is a class, with or without a tag.
 #[derive(Default)]
 pub(super) struct Classes {
@@ -34,6 +44,8 @@ pub(super) struct Classes {
     rules: usize,
     /// The classes that a more specific rule shows, or one for some screens. A reader can open such a tab, so they hide nothing.
     shown: HashSet<String>,
+    /// In their order, whatever their selector.
+    pub(super) display_rules: Vec<super::hidden::Rule>,
 }
 
 impl Classes {
@@ -41,26 +53,37 @@ impl Classes {
         let mut pieces = sheet.split("/*");
         let mut plain = pieces.next().unwrap_or_default().to_owned();
         plain.extend(pieces.filter_map(|piece| Some(piece.split_once("*/")?.1)));
-        // Rules inside another, such as those for a printer or a phone, do not count.
-        let mut depth = 0_usize;
+        // For each open block, whether its rules apply only at times, such as for a printer or a phone.
+        let mut blocks = Vec::new();
         for rule in plain.replace("<!--", "").split('}') {
-            let opened = rule.matches('{').count();
-            if let Some((selectors, declarations)) = rule.split_once('{').filter(|_| depth == 0 && opened == 1) {
-                let look = look(declarations);
+            let Some((before, declarations)) = rule.rsplit_once('{') else {
+                blocks.pop();
+                continue;
+            };
+            let mut preludes = Vec::from_iter(before.split('{').filter_map(|text| text.rsplit(';').next()));
+            let selectors = preludes.pop().unwrap_or_default();
+            blocks.extend(preludes.into_iter().map(|prelude| !always_applies(prelude)));
+            let is_conditional = blocks.contains(&true);
+            let look = look(declarations);
+            if !is_conditional {
                 self.rules += 1;
-                for selector in selectors.rsplit(';').next().unwrap_or_default().split(',') {
+                for selector in selectors.split(',') {
                     let (number, known) = self.by_selector.entry(selector.trim().to_owned()).or_default();
                     *known = look.clone().over(known);
                     *number = self.rules;
                 }
             }
-            if let Some((before, declarations)) = rule.rsplit_once('{')
-                && look(declarations).is_hidden == Some(false)
-            {
-                let selectors = before.rsplit(['{', ';']).next().unwrap_or_default();
-                self.note_shown(selectors, depth + opened > 1);
+            let Some(hides) = look.is_hidden else { continue };
+            if !hides {
+                self.note_shown(selectors, is_conditional);
             }
-            depth = (depth + opened).saturating_sub(1);
+            for selector in selectors.split(',') {
+                self.display_rules.push(super::hidden::Rule {
+                    selector: Vec::from_iter(selector.split_whitespace()).join(" "),
+                    hides,
+                    is_conditional,
+                });
+            }
         }
     }
 

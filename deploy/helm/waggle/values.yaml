@@ -54,7 +54,7 @@ gateway:
   extraVolumeMounts: []
 
 backup:
-  # s3://BUCKET/PREFIX, or a directory in extraVolumeMounts. Default: no backups.
+  # s3://BUCKET/PREFIX, or a directory in extraVolumeMounts, or `none`. An installation must choose.
   to: ""
   # Continuous backup, with a new base at the interval `every`. Default: on if the release has no CronJob for backups
   # yet and `schedule` is unchanged. Argo CD and `helm template` cannot look that up, so there the default is off.

@@ -14,7 +14,7 @@ from pathlib import Path
 DEPLOY = Path("/test/deploy")
 NEW_KEY = """waggle cluster operator-key --config /etc/waggle/gateway.toml --out /run/waggle/operator-key >&2
 waggle tenant create --key-file /run/waggle/operator-key --tenant-id team >&2
-waggle key create --key-file /run/waggle/operator-key --tenant-id team --name agents"""
+waggle key create --key-file /run/waggle/operator-key --tenant-id team --name agents --service"""
 STANDALONE_KEY = """waggle key create --url http://127.0.0.1:7701 --tenant-id team --name agents --service \\
     --key-file /var/lib/waggle/standalone/secrets/operator-key"""
 
@@ -154,7 +154,7 @@ class Compose(unittest.TestCase):
 
     def test_a_lost_volume_forms_no_second_cluster_and_a_backup_restores(self):
         public = sh("waggle backup keygen --out /test/compose.key").strip()
-        (DEPLOY / "compose/backup.env").write_text(f"BACKUP_RECIPIENT={public}\n")
+        (DEPLOY / "compose/backup.env").write_text(f"BACKUP_TO=/var/lib/waggle-backups\nBACKUP_RECIPIENT={public}\n")
         compose = f"docker-compose -f {DEPLOY}/compose/compose.yaml"
         # The image is built already.
         sh(f"sed -i '/ build: /d; s/pull_policy: build/pull_policy: never/' {DEPLOY}/compose/compose.yaml")
@@ -205,7 +205,7 @@ class Kubernetes(unittest.TestCase):
         sh("kubectl create secret generic identity --from-file /test/identity")
         small = {"resources": {"requests": {"cpu": "10m", "memory": "64Mi"}}}
         values = {"image": {"tag": "test"}, "cluster": {"shards": 2}, "node": dict(small), "gateway": small}
-        values["backup"] = {"envSecret": "s3"} | small
+        values["backup"] = {"to": "none", "envSecret": "s3"} | small
         host = self.install(values)
         key = json.loads(sh(f"kubectl exec deploy/waggle-gateway -- sh -ec {shlex.quote(NEW_KEY)}"))["raw_api_key"]
         until(Api(host, key).call)

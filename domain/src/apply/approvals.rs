@@ -34,8 +34,8 @@ pub(super) fn execute(
     let Some(tenant) = entry.command.tenant().filter(|_| guard != guards::Approval::Immediate) else {
         return quotas::execute(tables, stamp, entry, effects);
     };
-    let policies = TenantRows::new(&*tables, tenant).settings();
-    if !policies.has_section(SECTION) {
+    let view = TenantRows::new(&*tables, tenant).policy_view();
+    if !view.settings.has_section(SECTION) {
         return quotas::execute(tables, stamp, entry, effects);
     }
     // A trial shows which projects it changes, and refuses now what would fail once approved.
@@ -45,11 +45,13 @@ pub(super) fn execute(
     let projects = changed_projects(&trial, tenant);
     let writes = trial.into_writes();
     // A reviewer must not read personal memory.
-    let held_by = projects
-        .iter()
-        .filter(|project| person_of(project).is_none())
-        .map(|project| namespace_of(project))
-        .find(|namespace| policies.number(HOLD, namespace) == Some(1));
+    let mut reviewed = projects.iter().filter(|project| person_of(project).is_none());
+    let held_by = if typed::format(&*tables) >= FormatVersion::TENTH {
+        reviewed.find_map(|project| view.held_as(project))
+    } else {
+        let mut namespaces = reviewed.map(|project| namespace_of(project));
+        namespaces.find(|namespace| view.settings.number(HOLD, namespace) == Some(1))
+    };
     let Some(namespace) = held_by else {
         quotas::commit(tables, writes);
         *effects = trial_effects;

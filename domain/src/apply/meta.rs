@@ -181,17 +181,17 @@ pub(super) fn create_tenant(tables: &mut dyn Tables, tenant: &Tenant, now: Milli
     }
 }
 
-/// Tenants that exist by now keep the defaults of earlier releases.
-pub(super) fn note_format_5(tables: &mut dyn Tables, now: Millis) {
+/// Stores in the cluster's policy when a format began, which tells the tenants from before it.
+pub(super) fn note_format(tables: &mut dyn Tables, setting: &str, now: Millis) {
     use crate::base::id::TenantId;
-    use crate::governance::policy::{Pattern, Policies};
+    use crate::governance::policy::Pattern;
     let at = |tenant| Key::Shard(ShardKey::TenantInfo(tenant));
     if !tables
         .scan(&at(TenantId::before_all()), &at(TenantId::after_all()), 1)
         .is_empty()
     {
         let mut policy = typed::cluster_policy(&*tables);
-        policy.set(Policies::FORMAT_5_SINCE, Pattern::document(), Some(now.0));
+        policy.set(setting, Pattern::document(), Some(now.0));
         tables.put(Key::Shard(ShardKey::ClusterPolicy), Row::Policy(policy));
     }
 }

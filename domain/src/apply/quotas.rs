@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::base::format::FormatVersion;
 use crate::base::id::{Item, TenantId};
 use crate::base::scope::namespace_of;
 use crate::base::time::Stamp;
@@ -48,6 +49,9 @@ pub(super) fn execute(
         update_charges(&mut trial, tenant, &trial_effects.changed, &payer);
     }
     check(&policy, before, &trial)?;
+    if before.format() >= FormatVersion::TENTH {
+        check_other_names(&policy, before, &trial)?;
+    }
     let writes = trial.into_writes();
     commit(tables, writes);
     *effects = trial_effects;
@@ -75,26 +79,63 @@ fn check(policy: &Policy, before: TenantRows<'_>, trial: &Overlay<'_>) -> Result
     }));
     for subject in subjects.iter().rev() {
         for resource in Resource::ALL {
-            let Some(max) = subject.limit(policy, resource) else {
-                continue;
-            };
-            let wanted = subject.used(after, resource);
-            if wanted <= max {
-                continue;
-            }
-            let current = subject.used(before, resource);
-            if wanted > current {
-                let why = format!(
-                    "{subject} would exceed its quota of {} (current={current}, requested={}, max={max}); delete \
-                     something, or ask an operator to raise the quota",
-                    resource.word(),
-                    wanted - current
-                );
-                return Err(Rejection::QuotaExceeded { why });
+            if let Some(max) = subject.limit(policy, resource) {
+                check_limit(subject, resource, max, [before, after], |rows| {
+                    subject.used(rows, resource)
+                })?;
             }
         }
     }
     Ok(())
+}
+
+/// A quota for any name of a project limits what the project holds under all its names.
+fn check_other_names(policy: &Policy, before: TenantRows<'_>, trial: &Overlay<'_>) -> Result<(), Rejection> {
+    let after = TenantRows::new(trial, before.tenant());
+    let projects = before.project_settings();
+    for (key, _) in trial.written_rows() {
+        let Key::Tenant(_, TenantKey::Project(project)) = key else {
+            continue;
+        };
+        if projects.list().names_for_rules(project).others.is_empty() {
+            continue;
+        }
+        let names = projects.list().names_of(project);
+        for resource in Resource::ALL {
+            let limits = names
+                .iter()
+                .filter_map(|name| Some((quota::limit_by_name(policy, name, resource)?, name)));
+            if let Some((max, name)) = limits.min() {
+                let used = |rows: TenantRows<'_>| names.iter().map(|key| rows.used_by_project(key, resource)).sum();
+                check_limit(&Subject::Namespace(name.clone()), resource, max, [before, after], used)?;
+            }
+        }
+    }
+    Ok(())
+}
+
+fn check_limit(
+    subject: &Subject,
+    resource: Resource,
+    max: u64,
+    [before, after]: [TenantRows<'_>; 2],
+    used: impl Fn(TenantRows<'_>) -> u64,
+) -> Result<(), Rejection> {
+    let wanted = used(after);
+    if wanted <= max {
+        return Ok(());
+    }
+    let current = used(before);
+    if wanted <= current {
+        return Ok(());
+    }
+    let why = format!(
+        "{subject} would exceed its quota of {} (current={current}, requested={}, max={max}); delete \
+         something, or ask an operator to raise the quota",
+        resource.word(),
+        wanted - current
+    );
+    Err(Rejection::QuotaExceeded { why })
 }
 
 /// Brings the charges of these items up to date. An item stays with the agent that was first charged for it; `payer` names

@@ -30,6 +30,8 @@ impl FormatVersion {
     /// A project can be renamed and finished, and a moved note stays connected to its original.
     #[doc(hidden)]
     pub const NINTH: Self = Self(9);
+    /// Approvals and quotas cover a project under each of its names, and every tenant has a trash.
+    pub const TENTH: Self = Self(10);
 }
 
 impl fmt::Display for FormatVersion {
@@ -52,7 +54,7 @@ impl FormatRange {
     /// earliest, so that neighbouring releases work together.
     pub const SUPPORTED: Self = Self {
         lowest: FormatVersion::FIRST,
-        highest: FormatVersion::NINTH,
+        highest: FormatVersion::TENTH,
     };
     /// Of a node from before ranges were told.
     pub const FIRST: Self = Self {

@@ -78,6 +78,19 @@ pub fn is_end_user(project_key: &str) -> bool {
     segments.nth(1) == Some(USERS) && segments.next().is_some()
 }
 
+/// Whether a project key has the form `PROJECT/users`, which names all end users of an application.
+pub fn is_all_users(project_key: &str) -> bool {
+    let application = project_key
+        .strip_suffix(USERS)
+        .and_then(|start| start.strip_suffix('/'));
+    application.is_some_and(|name| !name.is_empty()) && !is_end_user(project_key) && person_of(project_key).is_none()
+}
+
+/// The `PROJECT/users` above an end user's project.
+pub fn all_users_of(end_user_key: &str) -> &str {
+    end_user_key.rsplit_once('/').map_or(end_user_key, |(all, _)| all)
+}
+
 /// What the project keys of an application's end users start with.
 pub fn end_user_prefix(project_key: &str) -> String {
     format!("{project_key}/{USERS}/")

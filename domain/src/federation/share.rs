@@ -1,5 +1,6 @@
 //! Share rules: the `share.PEER` settings of a tenant's policy. Anything without a rule is denied.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{Record, RecordKey, Rules};
@@ -7,7 +8,7 @@ use crate::base::owner::person_of;
 use crate::base::scope::{name_key, namespace_of};
 use crate::governance::members::{Access, Entries};
 use crate::governance::policy::{Pattern, Policy};
-use crate::governance::projects::PolicyView;
+use crate::governance::projects::{List, PolicyView, path_of};
 use crate::governance::repositories::ALL;
 
 const PREFIX: &str = "share.";
@@ -99,19 +100,63 @@ impl Sharing {
         values.map(|(_, bits)| Share::from_bits(*bits))
     }
 
-    /// For each peer, the most specific rule that covers one name, if that lets less cross than the rules for another name do.
-    #[doc(hidden)]
-    pub fn narrower_rules(policy: &Policy, covered: &str, other: &str) -> Vec<(String, Pattern)> {
-        let mut found = Vec::new();
-        for peer in Self::peers(policy) {
-            let Some((pattern, own)) = policy.find_number(&format!("{PREFIX}{peer}"), covered) else {
-                continue;
-            };
-            if Self::new(policy.clone(), peer).by_rules(other).bits() & !own != 0 {
-                found.push((peer.to_owned(), pattern.clone()));
+    /// A limit on sharing covers a project under each of its names. Peers and apply go by the name in a record, so this gives each
+    /// name the limits of the others as a rule of its own.
+    pub fn limit_under_all_names(policy: &mut Policy, list: &List) {
+        for peer in Vec::from_iter(Self::peers(policy).map(str::to_owned)) {
+            let mut sharing = Self::with_entries(Arc::default(), std::mem::take(policy), &peer);
+            sharing.limit_projects(list);
+            *policy = sharing.policy;
+        }
+    }
+
+    /// [`Self::limit_under_all_names`] for this peer.
+    pub fn limit_projects(&mut self, list: &List) {
+        for names in BTreeSet::from_iter(list.aliases().map(|(name, _)| list.names_of(name))) {
+            self.limit_alike(&names);
+        }
+    }
+
+    fn limit_alike(&mut self, names: &[String]) {
+        let limits = names.iter().filter_map(|name| self.rule_for_name(name));
+        let Some(limit) = limits.map(Share::bits).reduce(|one, other| one & other) else {
+            return;
+        };
+        for name in names {
+            let own = self.by_rules(name).bits();
+            if own & !limit != 0 {
+                self.set(Pattern::from_stored(name.clone()), Some(Share::from_bits(own & limit)));
             }
         }
-        found
+    }
+
+    /// The most specific rule that covers a project's name, other than `*`.
+    pub fn rule_for_name(&self, key: &str) -> Option<Share> {
+        let (_, bits) = self.policy.find_number_by_name(&self.setting, key)?;
+        Some(Share::from_bits(*bits))
+    }
+
+    /// Adds a rule whose direction nobody has chosen. A peer knows no members, so anybody there could change a read-only project.
+    /// Such a project is therefore only sent, except to an office that follows this site's decisions or makes them.
+    pub fn add_by_default(&mut self, pattern: Pattern, share: Share) {
+        let text = pattern.to_string();
+        let only_sent = Share {
+            receive: false,
+            ..share
+        };
+        let is_read_only = self.role().is_none() && self.projects.access(path_of(&text)) == Access::ReadOnly;
+        self.add(pattern.clone(), if is_read_only { only_sent } else { share });
+        let projects = Arc::clone(&self.projects);
+        for (key, entry) in projects.iter() {
+            let is_below = key != path_of(&text) && Pattern::covering(key).any(|covering| covering == pattern);
+            if is_below && entry.access == Access::ReadOnly && self.role().is_none() {
+                let below = Pattern::from_stored(format!("{key}/*"));
+                let decides = self.policy.find_number(&self.setting, &below.to_string());
+                if decides.is_some_and(|(deciding, _)| *deciding == pattern) {
+                    self.set(below, Some(only_sent));
+                }
+            }
+        }
     }
 
     fn with_entries(projects: Arc<Entries>, policy: Policy, peer: &str) -> Self {
@@ -436,6 +481,7 @@ fn default_namespace() -> Pattern {
 mod tests {
     use super::*;
     use crate::governance::members::Entry;
+    use crate::governance::repositories::Repositories;
 
     #[test]
     fn a_rule_is_narrower_if_it_withholds_anything_that_the_other_name_shares() {
@@ -445,15 +491,17 @@ mod tests {
             ..Share::default()
         };
         let with_turns = Share { turns: true, ..both };
-        for (wide, own, count) in [
-            (both, Share::default(), 1),
-            (with_turns, both, 1),
-            (both, with_turns, 0),
+        let list = List::new(&Repositories::new(Vec::new(), vec!["care=support".to_owned()]));
+        for (wide, own, expected) in [
+            (both, Share::default(), Share::default()),
+            (with_turns, both, both),
+            (both, with_turns, both),
         ] {
             let mut policy = Policy::default();
             policy.set("share.tokyo", "*".parse().unwrap(), Some(wide.bits()));
             policy.set("share.tokyo", "care".parse().unwrap(), Some(own.bits()));
-            assert_eq!(Sharing::narrower_rules(&policy, "care", "support").len(), count);
+            Sharing::limit_under_all_names(&mut policy, &list);
+            assert_eq!(Sharing::new(policy, "tokyo").of_project("support"), expected);
         }
     }
 

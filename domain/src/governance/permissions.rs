@@ -174,7 +174,7 @@ impl Permissions {
             .is_some_and(|standings| standings.hidden().next().is_some())
     }
 
-    /// The same for a coding agent that has named no end user, if `is_hiding`.
+    /// The same for a call that has named no end user, if `is_hiding`.
     #[must_use]
     pub fn hiding_end_users(mut self, is_hiding: bool) -> Self {
         self.hides_end_users = is_hiding;
@@ -297,8 +297,9 @@ impl Permissions {
         if self.has_rules && !self.allows(right, &namespace_of(project)) && !self.allows_by_name(right, &key) {
             return Err(Denial::Rules);
         }
-        let is_read_only = || self.viewer.as_ref().is_some_and(|viewer| !viewer.writes(&key));
-        if self.is_of_another(&key) || (right == Right::Write && is_read_only()) {
+        // An end user reads some notes outside their own project, and none of the conversations there.
+        let has_only_notes = || self.viewer.as_ref().is_some_and(|viewer| !viewer.writes(&key));
+        if self.is_of_another(&key) || (right != Right::Read && has_only_notes()) {
             return Err(Denial::Owner);
         }
         Ok(())

@@ -82,6 +82,19 @@ impl fmt::Display for Pattern {
     }
 }
 
+/// The names under which a rule that restricts covers one project.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RuleNames {
+    pub namespace: String,
+    /// Its other names, and its own if that is no namespace. Only a pattern that names one of them counts, so that a new name does
+    /// not undo an exception to `*`.
+    pub others: Vec<String>,
+}
+
+fn most_specific_by_name<'a, T>(values: &'a BTreeMap<Pattern, T>, name: &str) -> Option<(&'a Pattern, &'a T)> {
+    most_specific(values, name).filter(|(pattern, _)| !matches!(pattern.0.as_str(), "" | "*"))
+}
+
 /// The settings of one tenant.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Policy {
@@ -130,6 +143,16 @@ impl Policy {
     /// Like [`Self::resolve`], with the pattern that decided.
     pub fn find_number(&self, name: &str, namespace: &str) -> Option<(&Pattern, &i64)> {
         most_specific(self.settings.get(name)?, namespace)
+    }
+
+    /// Like [`Self::find_number`], without `*` and the section's own table.
+    pub fn find_number_by_name(&self, setting: &str, name: &str) -> Option<(&Pattern, &i64)> {
+        most_specific_by_name(self.settings.get(setting)?, name)
+    }
+
+    /// Like [`Self::find_texts`], without `*` and the section's own table.
+    pub fn find_texts_by_name(&self, setting: &str, name: &str) -> Option<(&Pattern, &Vec<String>)> {
+        most_specific_by_name(self.texts.get(setting)?, name)
     }
 
     /// The list of the most specific pattern that sets `name` for this namespace.
@@ -192,12 +215,13 @@ impl Policies {
     /// In the cluster's policy, when format 5 was finalised. No policy file can set it.
     pub(crate) const FORMAT_5_SINCE: &str = "tenant.format_5_since";
 
-    /// Whether a call is refused that spells a stored end user's ID in another case. A tenant from before format 5 opts in.
-    pub fn refuses_other_case(&self, format: FormatVersion, tenant_created_at: Millis) -> bool {
-        let since = self.cluster.resolve(Self::FORMAT_5_SINCE, "");
-        let is_new = format >= FormatVersion::FIFTH && since.is_none_or(|since| tenant_created_at.0 >= since);
-        self.number("users.refuse_other_case", "")
-            .map_or(is_new, |flag| flag == 1)
+    /// The same for format 10.
+    pub(crate) const FORMAT_10_SINCE: &str = "tenant.format_10_since";
+
+    /// Whether a tenant may have shared projects without listing them. It must then get the list of those that it uses.
+    pub fn predates_lists(&self, format: FormatVersion, tenant_created_at: Millis) -> bool {
+        let since = self.cluster.resolve(Self::FORMAT_10_SINCE, "");
+        format < FormatVersion::TENTH || since.is_some_and(|since| tenant_created_at.0 <= since)
     }
 
     /// A number, or a flag as 0 or 1.
@@ -211,6 +235,32 @@ impl Policies {
         let own = self.tenant.find_texts(name, namespace);
         let (_, texts) = own.or_else(|| self.cluster.find_texts(name, namespace))?;
         Some(texts.as_slice())
+    }
+
+    /// The name under which a flag is set for a project, if it is set under any.
+    pub fn flagged_name<'a>(&self, setting: &str, names: &'a RuleNames) -> Option<&'a str> {
+        if self.number(setting, &names.namespace) == Some(1) {
+            return Some(&names.namespace);
+        }
+        for name in &names.others {
+            let own = self.tenant.find_number_by_name(setting, name);
+            let found = own.or_else(|| self.cluster.find_number_by_name(setting, name));
+            if found.is_some_and(|(_, flag)| *flag == 1) {
+                return Some(name);
+            }
+        }
+        None
+    }
+
+    /// The lists that a setting has for a project, one for each name under which it is set.
+    pub fn lists(&self, setting: &str, names: &RuleNames) -> Vec<&[String]> {
+        let mut lists = Vec::from_iter(self.texts(setting, &names.namespace));
+        for name in &names.others {
+            let own = self.tenant.find_texts_by_name(setting, name);
+            let found = own.or_else(|| self.cluster.find_texts_by_name(setting, name));
+            lists.extend(found.map(|(_, texts)| texts.as_slice()));
+        }
+        lists
     }
 
     /// Whether either policy has this section.

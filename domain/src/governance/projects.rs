@@ -26,7 +26,7 @@ pub use edit::{Circumstances, Edit, Refusal, Report};
 pub use follow::{Decision, Decisions};
 pub use limits::PROJECTS_MAX;
 pub use list::List;
-pub use rules::{NarrowerShares, StrayRule};
+pub use rules::StrayRule;
 pub use standing::{Denial, Membership, Standings};
 pub use stored::PolicyView;
 
@@ -56,6 +56,11 @@ impl Projects {
             entries: Arc::new(entries),
             ..Self::default()
         }
+    }
+
+    /// For a cluster whose format has no lists.
+    pub fn all_shared() -> Self {
+        Self::new(&Repositories::new(vec!["*".to_owned()], Vec::new()), Entries::default())
     }
 
     pub const fn list(&self) -> &List {

@@ -138,6 +138,12 @@ impl Charge {
     }
 }
 
+/// The limit of the most specific pattern that covers a project's name, other than `*`.
+pub(crate) fn limit_by_name(policy: &Policy, name: &str, resource: Resource) -> Option<u64> {
+    let (_, limit) = policy.find_number_by_name(&Subject::Namespace(String::new()).setting(resource), name)?;
+    u64::try_from(*limit).ok().filter(|_| *limit != UNLIMITED)
+}
+
 /// Whether apply has anything to check or count.
 pub(crate) fn is_set(policy: &Policy) -> bool {
     policy.settings.keys().any(|name| name.starts_with("quota."))

@@ -1,5 +1,7 @@
 //! The syntax of redaction rules in a policy. `waggle-formats` runs them; apply never does.
 
+use crate::governance::policy::{Policies, RuleNames};
+
 /// The section of the policy file.
 pub const SECTION: &str = "redaction";
 /// The longest name of a rule.
@@ -7,7 +9,8 @@ pub const NAME_BYTES_MAX: usize = 32;
 /// The size limit of one compiled regex.
 pub const COMPILED_BYTES_MAX: usize = 2 << 20;
 
-const CREDENTIALS: &str = "credentials";
+/// The rule that applies unless a policy says otherwise.
+pub const CREDENTIALS: &str = "credentials";
 /// Word boundaries are ASCII ones, so that a number is also found in a script that is written without spaces.
 const BASELINE: [(&str, &str); 4] = [
     ("email", r"[A-Za-z0-9._%+-]+@[A-Za-z0-9.-]+\.[A-Za-z]{2,}"),
@@ -15,6 +18,27 @@ const BASELINE: [(&str, &str); 4] = [
     ("card_like", r"(?-u:\b)(?:[0-9][ -]*?){13,16}(?-u:\b)"),
     ("jwt", r"ey[A-Za-z0-9_-]+\.ey[A-Za-z0-9_-]+\.[A-Za-z0-9_-]+"),
 ];
+
+/// The entries that apply to a project under any of its names, the strictest first. The second value says whether credentials are
+/// masked by default, which holds unless an entry names them or the list `mask` is empty.
+pub fn entries<'a>(policies: &'a Policies, names: &RuleNames) -> (Vec<(Action, &'a str)>, bool) {
+    let mut entries = Vec::new();
+    for action in Action::ALL {
+        for entry in policies.lists(action.setting(), names).into_iter().flatten() {
+            if !entries.contains(&(action, entry.as_str())) {
+                entries.push((action, entry.as_str()));
+            }
+        }
+    }
+    // An exemption grants, so it does not spread from another name.
+    let own = |action: Action| policies.texts(action.setting(), &names.namespace);
+    let is_flagged = own(Action::Flag).is_some_and(|list| list.iter().any(|entry| entry == CREDENTIALS));
+    let is_exempt = is_flagged || own(Action::Mask).is_some_and(<[String]>::is_empty);
+    let is_stated = entries
+        .iter()
+        .any(|(action, entry)| *action != Action::Flag && *entry == CREDENTIALS);
+    (entries, !is_exempt && !is_stated)
+}
 
 /// What happens to a match.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -6,20 +6,22 @@ use crate::governance::policy::Policies;
 
 /// The section of a policy file.
 pub const SECTION: &str = "repositories";
+/// The setting that holds the list.
+pub const SHARED: &str = "repositories.shared";
 /// In a call, stands for no project: what is stored there applies to every repository, and reaches no end user. A turn has no
 /// attribute to say so, which is why conversations are stored under this name itself.
 pub const ALL: &str = ".all";
-/// Takes what a service stores without a project at the endpoint for agents, in a tenant with a list. The team finds it in every
+/// Holds what services stored without a project at the endpoint for agents in formats 8 and 9. The team finds it in every
 /// project, and no end user or other site does. The name is no path, so the rules and policies of `default` apply to it.
 #[doc(hidden)]
 pub const THIS_SITE: &str = ".this site";
 
-/// A tenant's list. The default is no list, with which every project is shared.
+/// A tenant's list. The default shares nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Repositories {
     /// Project names, and patterns that end in `*`.
-    pub shared: Option<Vec<String>>,
+    pub shared: Vec<String>,
     /// Each is `NAME=PROJECT`.
     pub aliases: Vec<String>,
     /// Each is `ENTRY=SENTENCE`, and says what belongs there.
@@ -28,7 +30,7 @@ pub struct Repositories {
 
 impl Repositories {
     /// A list as a policy states it.
-    pub const fn new(shared: Option<Vec<String>>, aliases: Vec<String>) -> Self {
+    pub const fn new(shared: Vec<String>, aliases: Vec<String>) -> Self {
         Self {
             shared,
             aliases,
@@ -40,10 +42,15 @@ impl Repositories {
     pub fn of(policies: &Policies) -> Self {
         let texts = |key: &str| policies.texts(&format!("{SECTION}.{key}"), "").map(<[String]>::to_vec);
         Self {
-            shared: texts("shared"),
+            shared: texts("shared").unwrap_or_default(),
             aliases: texts("aliases").unwrap_or_default(),
             descriptions: texts("descriptions").unwrap_or_default(),
         }
+    }
+
+    /// Whether either policy states a list, even an empty one.
+    pub fn are_listed_in(policies: &Policies) -> bool {
+        policies.texts(SHARED, "").is_some()
     }
 
     /// What belongs in an entry or a project. Empty if nobody has said.
@@ -101,8 +108,7 @@ impl Repositories {
                 .strip_suffix('*')
                 .map_or(entry == key, |start| key.starts_with(start))
         };
-        let is_listed = |shared: &Vec<String>| !key.is_empty() && shared.iter().any(matches);
-        self.shared.as_ref().is_none_or(is_listed)
+        !key.is_empty() && self.shared.iter().any(matches)
     }
 }
 
@@ -165,16 +171,13 @@ mod tests {
     #[test]
     fn a_list_admits_only_what_it_names() {
         let shared = ["git.example/Acme/*", "tides"].map(str::to_owned).to_vec();
-        let list = Repositories::new(
-            Some(shared),
-            vec!["git.example/acme/atlas = old.example/charts".to_owned()],
-        );
+        let list = Repositories::new(shared, vec!["git.example/acme/atlas = old.example/charts".to_owned()]);
         for listed in ["git.example/acme/api", "Tides", "old.example/charts", "shop/users/ana"] {
             assert!(list.admits(listed), "{listed}");
         }
         for unlisted in ["", "git.example/acme", "git.example/acme-fans/api", "tides/mine"] {
             assert!(
-                !list.admits(unlisted) && Repositories::default().admits(unlisted),
+                !list.admits(unlisted) && !Repositories::default().admits(unlisted),
                 "{unlisted}"
             );
         }

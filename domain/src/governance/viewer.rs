@@ -1,7 +1,7 @@
 //! Whose personal and end-user projects a call may reach. Namespace permissions apply in addition.
 
 use crate::base::id::Principal;
-use crate::base::owner::{PersonId, person_of};
+use crate::base::owner::{PersonId, all_users_of, person_of};
 
 /// For whom a call is made. The default reaches no personal project.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -17,9 +17,11 @@ pub struct Viewer {
 }
 
 impl Viewer {
-    /// An end user reads their own project and what has no project.
+    /// Beside their own project, an end user reads those notes of `PROJECT/users` and without a project that are meant for them.
     pub fn reads(&self, project_key: &str) -> bool {
-        project_key.is_empty() || self.writes(project_key)
+        project_key.is_empty()
+            || self.end_user.as_deref().map(all_users_of) == Some(project_key)
+            || self.writes(project_key)
     }
 
     pub fn writes(&self, project_key: &str) -> bool {

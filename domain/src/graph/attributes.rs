@@ -6,7 +6,7 @@ pub mod facts;
 pub mod tags;
 
 use crate::base::kind::Kind;
-use crate::base::owner::{is_end_user, person_of};
+use crate::base::owner::{is_all_users, is_end_user, person_of};
 use crate::base::time::Millis;
 use crate::governance::repositories::ALL;
 use crate::graph::section::SectionLocation;
@@ -20,6 +20,9 @@ const SOURCE: &str = "source";
 const PAGE_STATUS: &str = "page_status";
 const LOCAL_TIME: &str = "local_time";
 const TEAM: &str = "team";
+/// The audience of a memory whose writer named no project.
+const UNNAMED: &str = "unnamed";
+const ALL_USERS: &str = "users";
 /// A merge keeps one of these only if both memories have it. It keeps an audience, so that no repetition opens a text to others.
 const NARROWING: [&str; 2] = [FOLDER, BRANCH];
 
@@ -133,6 +136,31 @@ impl MemoryAttributes {
     #[must_use]
     pub fn for_team(self) -> Self {
         self.extended(AUDIENCE, TEAM)
+    }
+
+    /// The same for a write that names no project. The team reads it, but a share rule for `.all` does not send it.
+    #[must_use]
+    pub fn for_nobody_named(self) -> Self {
+        self.extended(AUDIENCE, UNNAMED)
+    }
+
+    /// Whether no writer of a memory without a project has named `.all`.
+    pub fn names_no_readers(&self) -> bool {
+        self.values(AUDIENCE).any(|one| one == UNNAMED) && self.values(AUDIENCE).all(|one| one != TEAM)
+    }
+
+    /// The same for a memory of `PROJECT/users`. Without this it stays the team's, because a team's project can have such a name.
+    #[must_use]
+    pub fn for_all_users(self) -> Self {
+        self.extended(AUDIENCE, ALL_USERS)
+    }
+
+    /// Whether the end users who can look into this project are shown the memory.
+    pub fn reaches_end_users(&self, project_key: &str) -> bool {
+        if is_all_users(project_key) {
+            return self.values(AUDIENCE).any(|one| one == ALL_USERS);
+        }
+        self.audience(project_key) == Audience::EndUsers
     }
 
     /// The same with the imported file that owns it, named by a hexadecimal digest. The leader makes a [`facts::Owner`] of it.

@@ -23,6 +23,18 @@ pub enum Record {
     Tombstone(MemoryId, Tombstone),
 }
 
+impl Record {
+    /// `None` for a record that only connects others, or marks one as gone.
+    pub fn project(&self) -> Option<&str> {
+        match self {
+            Self::Session(session) => Some(&session.project),
+            Self::Turn(turn, _) => Some(&turn.scope.project),
+            Self::Memory(record) => Some(&record.memory.scope.project),
+            Self::Link(_) | Self::Redirect(_) | Self::Tombstone(..) => None,
+        }
+    }
+}
+
 /// A memory in full.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemoryRecord {

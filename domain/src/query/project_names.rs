@@ -1,6 +1,6 @@
 //! The other projects that a call for one project covers.
 
-use crate::base::owner::is_end_user;
+use crate::base::owner::{all_users_of, is_all_users, is_end_user};
 use crate::governance::repositories::{ALL, THIS_SITE};
 use crate::state::tables::typed::TenantRows;
 
@@ -14,10 +14,18 @@ impl TenantRows<'_> {
 
     /// The keys of the projects that a search of one also covers, apart from what has no project.
     pub fn searched_with(&self, project_key: &str) -> Vec<String> {
-        if project_key.is_empty() || is_end_user(project_key) {
+        if project_key.is_empty() {
             return Vec::new();
         }
+        if is_end_user(project_key) {
+            let all_users = all_users_of(project_key);
+            return Vec::from_iter(self.project(all_users).map(|_| all_users.to_owned()));
+        }
         let mut keys = self.other_names(project_key);
+        if is_all_users(project_key) {
+            let below = self.projects_under(project_key, usize::MAX).into_iter();
+            keys.extend(below.map(|(key, _)| key).filter(|key| key != project_key));
+        }
         for of_team in [ALL, THIS_SITE] {
             if project_key != of_team && self.project(of_team).is_some() {
                 keys.push(of_team.to_owned());

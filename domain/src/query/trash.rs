@@ -12,7 +12,7 @@ use crate::base::time::Millis;
 use crate::graph::link::Link;
 use crate::graph::memory::{Memory, Usage};
 use crate::graph::record::{MemoryRecord, Record};
-use crate::graph::removal::{Removal, RemovalCause, RemovalKey, RemovedKind, TRASH_DAYS};
+use crate::graph::removal::{Removal, RemovalCause, RemovalKey, RemovedKind, TRASH_DAYS, TRASH_DAYS_DEFAULT};
 use crate::graph::transcript::storage::TranscriptKey;
 use crate::state::recovery::{Difference, RemovalRow, RemovalState, TrashEntry};
 use crate::state::tables::typed::TenantRows;
@@ -160,7 +160,12 @@ impl TenantRows<'_> {
     /// How long a deletion in this project stays in the trash.
     pub fn trash_days(&self, project: &str) -> i64 {
         let set = self.settings().number(TRASH_DAYS, &namespace_of(project));
-        set.unwrap_or_else(|| self.removal_state().default_days.into())
+        set.unwrap_or_else(|| {
+            if self.format() < FormatVersion::TENTH {
+                return self.removal_state().default_days.into();
+            }
+            TRASH_DAYS_DEFAULT.into()
+        })
     }
 
     /// The items of these batches after a position, each with its own position.
@@ -283,7 +288,7 @@ pub fn contents(rows: TenantRows<'_>, id: ErasedId) -> Vec<Difference> {
     all
 }
 
-/// The texts of an item in the trash. Evidence that quotes a turn is left out, because reading that takes another permission.
+/// The texts of a memory or link in the trash. Evidence that quotes a turn is left out, because reading that takes another permission.
 pub fn texts(rows: TenantRows<'_>, entry: &TrashEntry) -> Vec<String> {
     let texts = rows.in_trash(|trash| match entry.key {
         TenantKey::Memory(id) => {
@@ -299,9 +304,8 @@ pub fn texts(rows: TenantRows<'_>, entry: &TrashEntry) -> Vec<String> {
                     .filter(|(_, one)| one.turn.is_none())
                     .map(|(_, one)| one.text.as_str()),
             );
-            Some(all.into_iter().map(str::to_owned).collect())
+            Some(Vec::from_iter(all.into_iter().map(str::to_owned)))
         }
-        TenantKey::Turn(id) => Some(vec![trash.turn(id)?.text]),
         TenantKey::Link(id) => Some(residue::of_link(&trash.link(id)?).map(str::to_owned).collect()),
         _ => None,
     });

@@ -10,6 +10,19 @@ use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Row, TenantKey};
 
 impl TenantRows<'_> {
+    /// Conversations are counted by namespace. For a project without one of its own, its whole text counts instead.
+    pub(crate) fn used_by_project(&self, key: &str, resource: Resource) -> u64 {
+        if namespace_of(key) == key {
+            return Subject::Namespace(key.to_owned()).used(*self, resource);
+        }
+        let counters = self.project(key).unwrap_or_default().counters;
+        match resource {
+            Resource::Memories => counters.memories(),
+            Resource::TranscriptBytes if counters.turns == 0 => 0,
+            Resource::StoredBytes | Resource::TranscriptBytes => counters.text_bytes,
+        }
+    }
+
     pub(crate) fn charge(&self, key: TenantKey) -> Option<Charge> {
         match self.get(key) {
             Some(Row::Charge(charge)) => Some(charge),

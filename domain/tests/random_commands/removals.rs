@@ -118,10 +118,12 @@ impl Run {
         let mut sites = Sites::new(2);
         let format = if fault == Fault::NoUpgrade {
             FormatVersion::FOURTH
+        } else if has_trash.contains(&false) {
+            FormatVersion::NINTH
         } else {
             FormatRange::SUPPORTED.highest
         };
-        // A tenant from before format 4 has no trash.
+        // Until format 10, a tenant from before format 4 has no trash.
         sites.formats = has_trash
             .map(|has_trash| if has_trash { format } else { FormatVersion::THIRD })
             .to_vec();

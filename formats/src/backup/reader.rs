@@ -49,8 +49,19 @@ pub struct Reader<R> {
 
 /// Reads the whole file and keeps nothing of it.
 pub fn verify(input: impl Read, options: Options) -> Result<(Header, Summary), ReadError> {
+    verify_each(input, options, |_| {})
+}
+
+/// [`verify`], which shows each record to `see`.
+pub fn verify_each(
+    input: impl Read,
+    options: Options,
+    mut see: impl FnMut(&Record),
+) -> Result<(Header, Summary), ReadError> {
     let mut reader = Reader::open(input, options)?;
-    while reader.next_record()?.is_some() {}
+    while let Some(record) = reader.next_record()? {
+        see(&record);
+    }
     let header = reader.header.clone();
     match reader.summary {
         Some(summary) => Ok((header, summary)),

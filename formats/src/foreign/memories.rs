@@ -8,6 +8,9 @@ use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 use uuid::Uuid;
 use waggle_domain::base::kind::Relationship;
+use waggle_domain::base::owner::{PERSONAL, is_end_user, person_of};
+use waggle_domain::base::scope::name_key;
+use waggle_domain::governance::repositories::is_shared_name;
 use waggle_domain::graph::attributes::Provenance;
 use waggle_domain::graph::speaker;
 
@@ -44,6 +47,29 @@ pub fn convert_memories<R: Read + Seek>(
     out: &mut dyn Write,
 ) -> Result<Skipped, ReadError> {
     convert_memories_per_user(input, detected, importer, None, out)
+}
+
+/// The project below which each user of a mem0 export gets their own. `None` if the file has no users, or is imported as the memory of
+/// one person or end user.
+pub fn application_of_users<'a, R: Read + Seek>(
+    input: &mut R,
+    detected: Detected,
+    chosen: Option<&'a str>,
+) -> Result<Option<&'a str>, ReadError> {
+    let key = name_key(chosen.unwrap_or_default());
+    if detected.format != Format::Mem0 || key == PERSONAL || person_of(&key).is_some() || is_end_user(&key) {
+        return Ok(None);
+    }
+    let mut has_users = false;
+    walk(input, detected.layout, &mut |record| {
+        has_users |= record.value.is_ok_and(|value| !id_of(&value["user_id"]).is_empty());
+        Ok(!has_users)
+    })?;
+    Ok(has_users.then(|| {
+        chosen
+            .filter(|name| is_shared_name(name))
+            .unwrap_or(Format::Mem0.word())
+    }))
 }
 
 /// With a `project`, a memory that has a `user_id` goes to that user's own project below it, and any other into it.

@@ -68,9 +68,54 @@ pub fn without_private(text: &str) -> String {
     without_element(text, "private", true)
 }
 
-/// Whether [`without_private`] would leave anything out.
-pub fn has_private(text: &str) -> bool {
-    !elements(text, "private", true).is_empty()
+/// The `<private>` elements of any text, with their tags. One that is not closed hides the rest, unless it reads as code does:
+/// `Key<Private>` is a type, and a tag in backticks is only mentioned.
+pub fn private_ranges(text: &str) -> Vec<Range<usize>> {
+    let (mut ranges, unclosed) = closed_private(text);
+    if let Some(start) = unclosed {
+        ranges.retain(|range| range.end <= start);
+        ranges.push(start..text.len());
+    }
+    ranges
+}
+
+/// Whether [`private_ranges`] hides the rest of a text.
+pub fn has_unclosed_private(text: &str) -> bool {
+    closed_private(text).1.is_some()
+}
+
+/// A text without its [`private_ranges`].
+pub fn without_private_ranges(text: &str) -> String {
+    without_ranges(text, private_ranges(text))
+}
+
+/// The outermost closed elements, and the start of the first that is not closed and does not read as code.
+fn closed_private(text: &str) -> (Vec<Range<usize>>, Option<usize>) {
+    const OPEN: &str = "<private>";
+    const CLOSE: &str = "</private>";
+    let mut closed: Vec<Range<usize>> = Vec::new();
+    let mut open = Vec::new();
+    for (at, _) in text.match_indices('<') {
+        if is_tag_at(text, at, OPEN) {
+            open.push(at);
+        } else if is_tag_at(text, at, CLOSE)
+            && let Some(start) = open.pop()
+        {
+            closed.truncate(closed.partition_point(|inner| inner.start < start));
+            closed.push(start..at + CLOSE.len());
+        }
+    }
+    let reads_as_code = |start: usize| {
+        let before = text[..start].chars().next_back().unwrap_or(' ');
+        let is_type = before.is_alphanumeric() && !text[start..].starts_with(OPEN);
+        is_type || (before == '`' && text[start + OPEN.len()..].starts_with('`'))
+    };
+    (closed, open.into_iter().find(|start| !reads_as_code(*start)))
+}
+
+fn is_tag_at(text: &str, at: usize, tag: &str) -> bool {
+    text.get(at..at + tag.len())
+        .is_some_and(|found| found.eq_ignore_ascii_case(tag))
 }
 
 /// The user's own words in a prompt, without what is private. Empty if there are none.
@@ -137,8 +182,12 @@ pub(super) fn private_elements(text: &str) -> impl Iterator<Item = &str> {
 }
 
 pub(super) fn without_element(text: &str, name: &str, hides_unclosed: bool) -> String {
+    without_ranges(text, elements(text, name, hides_unclosed))
+}
+
+fn without_ranges(text: &str, ranges: Vec<Range<usize>>) -> String {
     let (mut kept, mut from) = (String::new(), 0);
-    for element in elements(text, name, hides_unclosed) {
+    for element in ranges {
         kept.push_str(&text[from..element.start]);
         from = element.end;
     }
@@ -148,16 +197,12 @@ pub(super) fn without_element(text: &str, name: &str, hides_unclosed: bool) -> S
 /// The outermost elements, with their tags. Tags match in any case.
 fn elements(text: &str, name: &str, with_unclosed: bool) -> Vec<Range<usize>> {
     let (open, close) = (format!("<{name}>"), format!("</{name}>"));
-    let is_at = |at: usize, tag: &str| {
-        text.get(at..at + tag.len())
-            .is_some_and(|found| found.eq_ignore_ascii_case(tag))
-    };
     let (mut found, mut start, mut depth) = (Vec::new(), 0, 0_usize);
     for (at, _) in text.match_indices('<') {
-        if is_at(at, &open) {
+        if is_tag_at(text, at, &open) {
             start = if depth == 0 { at } else { start };
             depth += 1;
-        } else if depth > 0 && is_at(at, &close) {
+        } else if depth > 0 && is_tag_at(text, at, &close) {
             depth -= 1;
             found.extend((depth == 0).then(|| start..at + close.len()));
         }

@@ -5,16 +5,19 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use serde_json::Value;
-use waggle_domain::governance::policy::Policies;
-use waggle_domain::governance::redaction::{Action, NAME_BYTES_MAX};
+use waggle_domain::governance::projects::PolicyView;
+use waggle_domain::governance::redaction::{self, Action, CREDENTIALS, NAME_BYTES_MAX};
 
 use super::PLACEHOLDER_PREFIX;
 use super::edits::Edits;
-use super::rules::{Rule, covers};
+use super::rules::Rule;
+use crate::foreign::private_ranges;
 use crate::json;
 
 /// Maximum number of matches in one write.
 pub(super) const MATCHES_MAX: usize = 1_000_000;
+
+type Match<'a> = (Range<usize>, Option<&'a str>);
 
 /// Why a write must not be stored. No message contains any of its text.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -25,13 +28,29 @@ pub enum Error {
     TooManyMatches,
     #[error("redaction timed out at the rule '{0}'; send less text at once, or simplify the rule")]
     Timeout(String),
-    #[error("this release cannot run one of the namespace's redaction rules; apply the policy again")]
+    #[error("this release cannot run one of the project's redaction rules; apply the policy again")]
     InvalidRule,
+}
+
+/// Where the texts of a pass come from, which decides what applies beside the rules that a policy states.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Texts {
+    /// They are about to be stored for the first time. They lose `<private>` elements, and by default credentials.
+    New,
+    /// They are stored, and are shown or searched. The default rule applies.
+    Shown,
+    /// They come from the trash or a peer, and changing them would lose data or make sites differ.
+    Stored,
+    /// They come from a backup. Credentials stay even if a policy states their rule, as that of an earlier standalone server does.
+    Restored,
 }
 
 /// One run of the rules over any number of texts.
 pub struct Pass<'a> {
-    policies: &'a Policies,
+    view: &'a PolicyView,
+    texts: Texts,
+    /// How many `<private>` elements it has left out.
+    private: usize,
     rules: BTreeMap<String, Rc<Vec<Rule<'a>>>>,
     is_late: &'a dyn Fn() -> bool,
     /// Whether a refusing rule fails the pass. Otherwise it masks.
@@ -43,9 +62,11 @@ pub struct Pass<'a> {
 
 impl<'a> Pass<'a> {
     /// A pass over a write. `is_late` is polled between searches; once it is true, the pass fails.
-    pub fn new(policies: &'a Policies, is_late: &'a dyn Fn() -> bool) -> Self {
+    pub fn new(view: &'a PolicyView, texts: Texts, is_late: &'a dyn Fn() -> bool) -> Self {
         Self {
-            policies,
+            view,
+            texts,
+            private: 0,
             rules: BTreeMap::new(),
             is_late,
             enforces: true,
@@ -56,10 +77,10 @@ impl<'a> Pass<'a> {
     }
 
     /// A pass for reports: it has no time limit, and masks the matches of refusing rules instead of failing.
-    pub fn for_report(policies: &'a Policies) -> Self {
+    pub fn for_report(view: &'a PolicyView) -> Self {
         Self {
             enforces: false,
-            ..Self::new(policies, &never)
+            ..Self::new(view, Texts::Shown, &never)
         }
     }
 
@@ -68,36 +89,54 @@ impl<'a> Pass<'a> {
         &self.counts
     }
 
-    /// Placeholders written so far. Overlapping matches share one.
+    /// The `<private>` elements among [`Self::masked`].
+    pub fn private(&self) -> usize {
+        self.private
+    }
+
+    /// Places changed so far. Overlapping matches share one.
     pub fn masked(&self) -> usize {
         self.masked
     }
 
-    pub fn covers(&self, namespace: &str) -> bool {
-        covers(self.policies, namespace)
+    /// Whether any rule applies to a project. Compiles nothing.
+    pub fn covers(&self, project: &str) -> bool {
+        !self.entries(project).is_empty()
     }
 
-    fn rules(&mut self, namespace: &str) -> Result<Rc<Vec<Rule<'a>>>, Error> {
-        if let Some(rules) = self.rules.get(namespace) {
+    fn entries(&self, project: &str) -> Vec<(Action, &'a str)> {
+        let names = self.view.projects.list().names_for_rules(project);
+        let (mut entries, has_default) = redaction::entries(&self.view.settings, &names);
+        if self.texts == Texts::Restored {
+            entries.retain(|entry| *entry != (Action::Mask, CREDENTIALS));
+        } else if has_default && self.texts != Texts::Stored {
+            entries.push((Action::Mask, CREDENTIALS));
+            entries.sort_by_key(|(action, _)| *action);
+        }
+        entries
+    }
+
+    fn rules(&mut self, project: &str) -> Result<Rc<Vec<Rule<'a>>>, Error> {
+        if let Some(rules) = self.rules.get(project) {
             return Ok(Rc::clone(rules));
         }
-        let rules = Rc::new(Rule::all(self.policies, namespace)?);
-        self.rules.insert(namespace.to_owned(), Rc::clone(&rules));
+        let rules = Rc::new(Rule::all(self.entries(project))?);
+        self.rules.insert(project.to_owned(), Rc::clone(&rules));
         Ok(rules)
     }
 
     /// Redacts a text in place. `field` names it in errors.
-    pub fn text(&mut self, namespace: &str, field: &str, text: &mut String) -> Result<Edits, Error> {
-        self.keyed_text(namespace, field, "", text)
+    pub fn text(&mut self, project: &str, field: &str, text: &mut String) -> Result<Edits, Error> {
+        self.keyed_text(project, field, "", text)
     }
 
     /// Redacts serialized JSON in place. If anything changes, the result is canonical.
-    pub fn json_text(&mut self, namespace: &str, field: &str, text: &mut String) -> Result<(), Error> {
+    pub fn json_text(&mut self, project: &str, field: &str, text: &mut String) -> Result<(), Error> {
         let Ok(mut value) = serde_json::from_str::<Value>(text) else {
-            return self.text(namespace, field, text).map(drop);
+            return self.text(project, field, text).map(drop);
         };
         let before = self.masked;
-        self.json(namespace, field, "", &mut value)?;
+        self.json(project, field, "", &mut value)?;
         if self.masked > before {
             *text = json::canonical(&value);
         }
@@ -105,27 +144,27 @@ impl<'a> Pass<'a> {
     }
 
     /// Redacts strings, numbers and keys. `key` is the key that holds `value`.
-    fn json(&mut self, namespace: &str, field: &str, key: &str, value: &mut Value) -> Result<(), Error> {
+    fn json(&mut self, project: &str, field: &str, key: &str, value: &mut Value) -> Result<(), Error> {
         match value {
             Value::Null | Value::Bool(_) => {}
             Value::String(text) => {
-                self.keyed_text(namespace, field, key, text)?;
+                self.keyed_text(project, field, key, text)?;
             }
             Value::Number(number) => {
                 let mut text = number.to_string();
-                if !self.keyed_text(namespace, field, key, &mut text)?.is_empty() {
+                if !self.keyed_text(project, field, key, &mut text)?.is_empty() {
                     *value = Value::String(text);
                 }
             }
             Value::Array(items) => {
                 for item in items {
-                    self.json(namespace, field, key, item)?;
+                    self.json(project, field, key, item)?;
                 }
             }
             Value::Object(members) => {
                 for (mut name, mut member) in std::mem::take(members) {
-                    self.json(namespace, field, &name, &mut member)?;
-                    self.text(namespace, field, &mut name)?;
+                    self.json(project, field, &name, &mut member)?;
+                    self.text(project, field, &mut name)?;
                     // Different keys can end up with the same placeholder, and neither value may be lost.
                     let (mut unique, mut number) = (name.clone(), members.len());
                     while members.contains_key(&unique) {
@@ -139,9 +178,9 @@ impl<'a> Pass<'a> {
         Ok(())
     }
 
-    fn keyed_text(&mut self, namespace: &str, field: &str, key: &str, text: &mut String) -> Result<Edits, Error> {
+    fn keyed_text(&mut self, project: &str, field: &str, key: &str, text: &mut String) -> Result<Edits, Error> {
         let mut edits = Edits::default();
-        let matches = self.matches_to_mask(namespace, field, key, text)?;
+        let matches = self.matches_to_mask(project, field, key, text)?;
         if matches.is_empty() {
             return Ok(edits);
         }
@@ -149,7 +188,10 @@ impl<'a> Pass<'a> {
         for (range, rule) in matches {
             redacted.push_str(&text[copied..range.start]);
             let start = redacted.len();
-            redacted.extend([PLACEHOLDER_PREFIX, rule, "]"]);
+            match rule {
+                Some(rule) => redacted.extend([PLACEHOLDER_PREFIX, rule, "]"]),
+                None => self.private += 1,
+            }
             copied = range.end;
             edits.push(range, start..redacted.len());
         }
@@ -159,20 +201,20 @@ impl<'a> Pass<'a> {
         Ok(edits)
     }
 
-    /// The ranges to replace, in order. Every rule sees the original text, and overlapping matches are united.
-    fn matches_to_mask(
-        &mut self,
-        namespace: &str,
-        field: &str,
-        key: &str,
-        text: &str,
-    ) -> Result<Vec<(Range<usize>, &'a str)>, Error> {
-        let (rules, is_late) = (self.rules(namespace)?, self.is_late);
-        let mut matches: Vec<(Range<usize>, &'a str)> = Vec::new();
+    /// The ranges to replace, in order, each with its rule unless it is private. Every rule sees the original text, and overlapping matches are united.
+    fn matches_to_mask(&mut self, project: &str, field: &str, key: &str, text: &str) -> Result<Vec<Match<'a>>, Error> {
+        let (rules, is_late) = (self.rules(project)?, self.is_late);
+        let mut matches: Vec<Match<'a>> = Vec::new();
         if text.is_empty() {
             return Ok(matches);
         }
         let placeholders = placeholders(&rules, text);
+        let private = if self.texts == Texts::New {
+            private_ranges(text)
+        } else {
+            Vec::new()
+        };
+        matches.extend(private.iter().map(|range| (range.clone(), None)));
         for rule in rules.iter() {
             let action = rule.action;
             let mut candidates = rule.find(text, key);
@@ -182,7 +224,10 @@ impl<'a> Pass<'a> {
                     return Err(Error::Timeout(rule.name.to_owned()));
                 }
                 let Some(range) = candidates.next() else { break };
-                if is_inside(&placeholders, &range) || !rule.accepts(text.get(range.clone()).unwrap_or_default()) {
+                if is_inside(&placeholders, &range)
+                    || is_inside(&private, &range)
+                    || !rule.accepts(text.get(range.clone()).unwrap_or_default())
+                {
                     continue;
                 }
                 *self.counts.entry((rule.name, action)).or_default() += 1;
@@ -197,7 +242,7 @@ impl<'a> Pass<'a> {
                     return Err(Error::TooManyMatches);
                 }
                 if action != Action::Flag {
-                    matches.push((range, rule.name));
+                    matches.push((range, Some(rule.name)));
                 }
             }
         }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_domain::base::id::{MemoryId, TurnId};
-use waggle_domain::base::scope::namespace_of;
+use waggle_domain::base::scope::name_key;
 use waggle_domain::federation::{self, Value};
 use waggle_domain::graph::attributes::{extension, facts};
 use waggle_domain::graph::memory::{Evidence, Usage};
@@ -20,7 +20,7 @@ const WITHHELD: &str = "[REDACTED]";
 
 impl Pass<'_> {
     /// Redacts every text of a record. For a turn, returns the edits to its text.
-    pub fn record(&mut self, namespace: &str, record: &mut Record) -> Result<Edits, Error> {
+    pub fn record(&mut self, project: &str, record: &mut Record) -> Result<Edits, Error> {
         let (masked, mut statement_changed) = (self.masked(), false);
         let mut result = Ok(Edits::default());
         fields::visit(record, &mut |field, text| {
@@ -29,12 +29,16 @@ impl Pass<'_> {
             }
             let before = self.masked();
             result = if field == fields::METADATA {
-                self.json_text(namespace, field, text).map(|()| Edits::default())
+                self.json_text(project, field, text).map(|()| Edits::default())
             } else {
-                self.text(namespace, field, text)
+                self.text(project, field, text)
             };
             if self.masked() > before {
                 statement_changed |= fields::affects_statement(field);
+                // A note may be private as a whole, and must still have a text for the links that name it.
+                if text.trim().is_empty() && ["label", "content"].iter().any(|name| field.ends_with(name)) {
+                    "[private]".clone_into(text);
+                }
                 // These two are excerpts of a turn, often at their limit already. Any other field that outgrows its
                 // limit fails validation.
                 if field == "title" {
@@ -59,12 +63,12 @@ impl Pass<'_> {
     /// Whether a record from another site can be stored unchanged. Editing it would make the sites diverge.
     pub fn admits(&mut self, record: &federation::Record) -> bool {
         let masked = self.masked();
-        for namespace in record.projects.iter().map(|project| namespace_of(project)) {
-            if !self.covers(&namespace) {
+        for project in record.projects.iter().map(|project| name_key(project)) {
+            if !self.covers(&project) {
                 continue;
             }
             for head in &record.heads {
-                if self.value(&namespace, head.value.clone()).is_err() {
+                if self.value(&project, head.value.clone()).is_err() {
                     return false;
                 }
             }
@@ -72,7 +76,7 @@ impl Pass<'_> {
         self.masked() == masked
     }
 
-    fn value(&mut self, namespace: &str, value: Value) -> Result<(), Error> {
+    fn value(&mut self, project: &str, value: Value) -> Result<(), Error> {
         let mut record = match value {
             Value::Turn(turn) => Record::Turn(turn, None),
             Value::Link(link) => Record::Link(link),
@@ -86,19 +90,19 @@ impl Pass<'_> {
                     usage: Usage::default(),
                 }))
             }
-            Value::Evidence(_, mut evidence) => return self.text(namespace, "evidence", &mut evidence.text).map(drop),
+            Value::Evidence(_, mut evidence) => return self.text(project, "evidence", &mut evidence.text).map(drop),
             Value::Attributes(attributes) => {
                 let aliases = attributes.aliases.into_iter().map(|alias| alias.text);
                 let written = attributes.tags.iter().filter(|tag| !facts::is_bookkeeping(tag));
                 let tags = written.map(|tag| extension::text(tag).to_owned());
                 for mut text in aliases.chain(tags) {
-                    self.text(namespace, "attributes", &mut text)?;
+                    self.text(project, "attributes", &mut text)?;
                 }
                 return Ok(());
             }
             Value::Validity(_) | Value::Merged { .. } | Value::Removed => return Ok(()),
         };
-        self.record(namespace, &mut record).map(drop)
+        self.record(project, &mut record).map(drop)
     }
 }
 
@@ -121,8 +125,8 @@ pub struct ImportRedactor {
     /// The edits to masked turns, for the evidence spans that point into them.
     turns: BTreeMap<TurnId, Edits>,
     edits: usize,
-    /// The namespaces of memories that rules cover. A link has no namespace but those of its ends.
-    namespaces: BTreeMap<MemoryId, String>,
+    /// The projects of memories that rules cover. A link has no project but those of its ends.
+    projects: BTreeMap<MemoryId, String>,
     masked: BTreeSet<MemoryId>,
 }
 
@@ -134,12 +138,12 @@ impl ImportRedactor {
         record: &mut Record,
         stored_project: &dyn Fn(MemoryId) -> Option<String>,
     ) -> Result<(), Error> {
-        let namespaces = self.namespaces_of(record, stored_project);
+        let projects = self.projects_of(record, stored_project);
         let before = pass.masked();
         let mut edits = Edits::default();
-        for namespace in &namespaces {
-            if pass.covers(namespace) {
-                edits = pass.record(namespace, record)?;
+        for project in &projects {
+            if pass.covers(project) {
+                edits = pass.record(project, record)?;
             }
         }
         match record {
@@ -152,8 +156,8 @@ impl ImportRedactor {
             }
             Record::Memory(record) => {
                 let id = record.memory.id;
-                let covered = namespaces.into_iter().filter(|namespace| pass.covers(namespace));
-                self.namespaces.extend(covered.map(|namespace| (id, namespace)));
+                let covered = projects.into_iter().filter(|project| pass.covers(project));
+                self.projects.extend(covered.map(|project| (id, project)));
                 if pass.masked() > before {
                     self.masked.insert(id);
                 }
@@ -179,8 +183,8 @@ impl ImportRedactor {
         Ok(())
     }
 
-    /// The namespaces whose rules apply to the next record.
-    pub fn namespaces_of(
+    /// The projects whose rules apply to the next record.
+    pub fn projects_of(
         &self,
         record: &Record,
         stored_project: &dyn Fn(MemoryId) -> Option<String>,
@@ -194,19 +198,19 @@ impl ImportRedactor {
                     stored_project(record.memory.id)
                         .into_iter()
                         .chain([record.memory.scope.project.clone()]);
-                return projects.map(|project| namespace_of(&project)).collect();
+                return projects.map(|project| name_key(&project)).collect();
             }
             Record::Link(link) => {
                 let of_end = |id: MemoryId| {
-                    let imported = self.namespaces.get(&id).cloned();
+                    let imported = self.projects.get(&id).cloned();
                     imported
                         .into_iter()
-                        .chain(stored_project(id).map(|project| namespace_of(&project)))
+                        .chain(stored_project(id).map(|project| name_key(&project)))
                 };
                 return [link.source, link.target].into_iter().flat_map(of_end).collect();
             }
             Record::Redirect(_) | Record::Tombstone(..) => return BTreeSet::new(),
         };
-        BTreeSet::from([namespace_of(project)])
+        BTreeSet::from([name_key(project)])
     }
 }

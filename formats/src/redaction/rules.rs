@@ -1,11 +1,10 @@
-//! The compiled redaction rules of a namespace.
+//! The compiled redaction rules of a project.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use regex::{Regex, RegexBuilder};
-use waggle_domain::governance::policy::Policies;
 use waggle_domain::governance::redaction::{Action, COMPILED_BYTES_MAX, parse};
 
 use super::pass::Error;
@@ -19,14 +18,6 @@ const LUHN_GROUPS_MAX: usize = 8;
 /// Compiled regexes by source. Compiling one costs more than a write.
 static CACHE: Mutex<BTreeMap<String, Arc<Regex>>> = Mutex::new(BTreeMap::new());
 
-/// Whether any rule applies to a namespace. Compiles nothing.
-pub fn covers(policies: &Policies, namespace: &str) -> bool {
-    Action::ALL
-        .into_iter()
-        .filter_map(|action| policies.texts(action.setting(), namespace))
-        .any(|entries| !entries.is_empty())
-}
-
 pub(super) struct Rule<'a> {
     pub(super) name: &'a str,
     pub(super) action: Action,
@@ -35,19 +26,17 @@ pub(super) struct Rule<'a> {
 }
 
 impl<'a> Rule<'a> {
-    /// The rules of a namespace, the strictest first.
-    pub(super) fn all(policies: &'a Policies, namespace: &str) -> Result<Vec<Self>, Error> {
+    /// The rules that these entries of a policy stand for.
+    pub(super) fn all(entries: Vec<(Action, &'a str)>) -> Result<Vec<Self>, Error> {
         let mut rules = Vec::new();
-        for action in Action::ALL {
-            for entry in policies.texts(action.setting(), namespace).unwrap_or_default() {
-                for definition in parse(entry).map_err(|_| Error::InvalidRule)? {
-                    rules.push(Self {
-                        name: definition.name,
-                        action,
-                        regex: definition.regex.map(compile).transpose()?,
-                        luhn: definition.luhn,
-                    });
-                }
+        for (action, entry) in entries {
+            for definition in parse(entry).map_err(|_| Error::InvalidRule)? {
+                rules.push(Self {
+                    name: definition.name,
+                    action,
+                    regex: definition.regex.map(compile).transpose()?,
+                    luhn: definition.luhn,
+                });
             }
         }
         Ok(rules)

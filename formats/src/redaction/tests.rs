@@ -2,23 +2,25 @@ use std::collections::BTreeMap;
 
 use waggle_domain::governance::policy::{Pattern, Policies};
 
-use super::{Error, Pass, covers};
+use waggle_domain::governance::projects::PolicyView;
+
+use super::{Error, Pass, Texts};
 
 /// A cluster policy with these lists for `team/*`.
-fn policies(lists: &[(&str, &str)]) -> Policies {
+fn policies(lists: &[(&str, &str)]) -> PolicyView {
     let mut policies = Policies::default();
     for (action, entries) in lists {
         let pattern: Pattern = "team/*".parse().unwrap();
-        let entries: Vec<String> = entries.split(' ').map(str::to_owned).collect();
+        let entries: Vec<String> = entries.split_whitespace().map(str::to_owned).collect();
         let values = BTreeMap::from([(pattern, entries)]);
         policies.cluster.texts.insert(format!("redaction.{action}"), values);
     }
-    policies
+    PolicyView::new(policies)
 }
 
-fn redacted(policies: &Policies, namespace: &str, text: &str) -> Result<String, Error> {
+fn redacted(policies: &PolicyView, namespace: &str, text: &str) -> Result<String, Error> {
     let mut text = text.to_owned();
-    Pass::new(policies, &|| false).text(namespace, "content", &mut text)?;
+    Pass::new(policies, Texts::New, &|| false).text(namespace, "content", &mut text)?;
     Ok(text)
 }
 
@@ -45,8 +47,41 @@ fn matches_are_masked_and_a_second_pass_changes_nothing() {
         let policies = policies(&[("mask", rules)]);
         assert_eq!(redacted(&policies, "team/a", text).unwrap(), expected);
         assert_eq!(redacted(&policies, "team/a", expected).unwrap(), expected);
-        assert_eq!(redacted(&policies, "teams", text).unwrap(), text);
-        assert!(covers(&policies, "team") && !covers(&policies, "teams"));
+        assert_eq!(redacted(&policies, "team/Key Accounts", text).unwrap(), expected);
+        let stored = Pass::new(&policies, Texts::Stored, &|| false);
+        assert!(stored.covers("team") && !stored.covers("teams"));
+    }
+}
+
+#[test]
+fn credentials_are_masked_unless_a_policy_says_otherwise() {
+    let text = "use password=hunter2";
+    let masked = "use [REDACTED:credentials]";
+    for (lists, expected) in [
+        (&[][..], masked),
+        (&[("mask", "email")], masked),
+        (&[("mask", "")], text),
+        (&[("mask", "email"), ("flag", "credentials")], text),
+    ] {
+        assert_eq!(redacted(&policies(lists), "team", text).unwrap(), expected, "{lists:?}");
+    }
+    let mut stored = "use password=hunter2 <private>now</private>".to_owned();
+    let edits = Pass::new(&policies(&[]), Texts::Stored, &|| false).text("team", "content", &mut stored);
+    assert!(edits.unwrap().is_empty());
+}
+
+#[test]
+fn new_text_loses_what_is_private() {
+    for (text, expected) in [
+        ("a <private>b</private> c", "a  c"),
+        ("a <PRIVATE>b <private>c</private> d</Private> e", "a  e"),
+        ("a <private>password=hunter2</private>", "a "),
+        ("a <private>b", "a "),
+        ("a <Private>b <private>c</private> d", "a "),
+        ("Key<Private> and `<private>`", "Key<Private> and `<private>`"),
+        ("Key<Private> <private>b</private> c", "Key<Private>  c"),
+    ] {
+        assert_eq!(redacted(&policies(&[]), "team", text).unwrap(), expected);
     }
 }
 
@@ -66,7 +101,7 @@ fn a_refusal_names_the_rule_and_a_flag_changes_nothing() {
 #[test]
 fn a_timeout_and_an_unknown_rule_fail_closed() {
     let known = policies(&[("mask", "email")]);
-    let late = Pass::new(&known, &|| true).text("team", "content", &mut "text".to_owned());
+    let late = Pass::new(&known, Texts::New, &|| true).text("team", "content", &mut "text".to_owned());
     assert_eq!(late, Err(Error::Timeout("email".to_owned())));
     let unknown = policies(&[("mask", "of_a_later_release")]);
     assert_eq!(redacted(&unknown, "team", "text"), Err(Error::InvalidRule));

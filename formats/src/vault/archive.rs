@@ -22,6 +22,7 @@ const RATIO_FREE_BYTES: u64 = 32 << 20;
 /// Longest merge base: a line for each of the most files that there can be, with their relations.
 const BASE_BYTES_MAX: usize = 128 << 20;
 
+const HIDDEN: &str = "it is hidden";
 const NOT_A_NOTE: &str = "only '.md' files are imported, and '.txt' files as documents";
 
 /// Bounds of reading.
@@ -219,7 +220,12 @@ pub fn read_zip<R: Read + Seek>(
         let text = read_member(&mut zip, index, BASE_BYTES_MAX, &mut budget)?;
         importer.set_base(&text.map_err(|why| ArchiveError::Base { why })?)?;
     }
+    let top = top_folder(names.iter().map(|(_, name)| name.as_str()));
     for (index, name) in names.iter().filter(|(index, _)| Some(*index) != base) {
+        if is_hidden(name, top) {
+            importer.skip(name, HIDDEN);
+            continue;
+        }
         if note_stem(name).is_none() {
             importer.skip(name, NOT_A_NOTE);
             continue;
@@ -246,10 +252,12 @@ pub fn read_json(text: &str, limits: &ArchiveLimits, importer: &mut Importer<'_>
     if let Some(base) = files.remove(BASE_PATH) {
         importer.set_base(&base)?;
     }
+    let top = top_folder(files.keys().map(String::as_str));
     for (path, text) in &files {
         check_path(path)?;
         match note_stem(path) {
             _ if is_of_the_editor(path) => {}
+            _ if is_hidden(path, top) => importer.skip(path, HIDDEN),
             Some(_) => importer.add(path, text)?,
             None => importer.skip(path, NOT_A_NOTE),
         }
@@ -368,6 +376,21 @@ fn is_of_the_editor(path: &str) -> bool {
     path.split('/')
         .any(|part| matches!(part, ".obsidian" | ".basic-memory" | ".trash" | ".git" | "__MACOSX"))
         || matches!(last, ".DS_Store" | "Thumbs.db" | "desktop.ini" | ".gitignore")
+}
+
+/// What was packed, if all paths begin with one name. Whoever chose that folder or file has not hidden it.
+fn top_folder<'a>(paths: impl Iterator<Item = &'a str>) -> &'a str {
+    let mut firsts = paths.filter_map(|path| path.split('/').next());
+    let top = firsts.next().unwrap_or_default();
+    if firsts.all(|first| first == top) { top } else { "" }
+}
+
+/// Cursor chose the name of its rules' folder, so that hides nothing.
+fn is_hidden(path: &str, top: &str) -> bool {
+    let below = path.strip_prefix(top).unwrap_or(path).replace(".cursor/rules/", "");
+    below
+        .split('/')
+        .any(|part| part.starts_with('.') && !matches!(part, "." | ".."))
 }
 
 fn is_base(path: &str) -> bool {

@@ -203,7 +203,7 @@ pub(crate) fn unknown_field(name: &str, allowed: &[&str]) -> Fault {
     )
 }
 
-/// The allowed words, after the nearest of them if any is near.
+/// The allowed words, after the nearest of them if it looks like a slip. A faint likeness would turn `user_id` into `agent_id`.
 fn suggest(word: &str, allowed: &[&str]) -> String {
     let word: String = word.chars().take(64).collect();
     let scored = allowed
@@ -211,7 +211,11 @@ fn suggest(word: &str, allowed: &[&str]) -> String {
         .map(|candidate| (strsim::levenshtein(&word, candidate), candidate));
     let nearest = scored
         .min_by_key(|(distance, _)| *distance)
-        .filter(|(distance, candidate)| distance * 3 <= word.chars().count().max(candidate.len()) * 2);
+        .filter(|(distance, candidate)| {
+            let begins_alike = word.split('_').next() == candidate.split('_').next();
+            let parts = if begins_alike { 3 } else { 5 };
+            distance * parts <= word.chars().count().max(candidate.len()) * 2
+        });
     let hint = nearest.map(|(_, candidate)| format!(" did you mean '{candidate}'?"));
     format!("{} Allowed: {}", hint.unwrap_or_default(), allowed.join(", "))
 }

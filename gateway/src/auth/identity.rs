@@ -48,8 +48,10 @@ pub(crate) struct Identity {
     pub(crate) key_expires_at: Option<i64>,
     /// The project of the end user for whom the call is made.
     pub(crate) end_user: Option<String>,
-    /// A coding agent reads, and has named no end user.
+    /// The call searches, lists or stores, and has named no end user.
     pub(crate) hides_end_users: bool,
+    /// Hooks record the answer for the team, and the call has not named the personal project.
+    pub(crate) hides_personal: bool,
     /// Set by an operation that covers every personal project and returns none of their text.
     pub(crate) is_privileged: bool,
     /// The grant of a token that this cluster issued.
@@ -163,7 +165,11 @@ impl Caller {
 
     pub(crate) fn viewer(&self) -> wire::Viewer {
         wire::Viewer {
-            person: self.person().map(|id| id.to_string()).unwrap_or_default(),
+            person: self
+                .person()
+                .filter(|_| !self.identity.hides_personal)
+                .map(|id| id.to_string())
+                .unwrap_or_default(),
             authors: self.authors().cloned().collect(),
             end_user: self.identity.end_user.as_deref().map(name_key).unwrap_or_default(),
             hides_end_users: self.identity.hides_end_users,

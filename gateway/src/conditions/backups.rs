@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use waggle_config::checked::BackupChoice;
 use waggle_domain::base::time::Millis;
 
 use super::{
@@ -15,9 +16,27 @@ const BACKUP_AGE_MAX: i64 = 26 * 3_600 * Millis::SECOND;
 const ARCHIVE_AGE_MAX: i64 = 300 * Millis::SECOND;
 const ARCHIVE_DEADLINE: i64 = 3_600 * Millis::SECOND;
 
-pub(super) fn conditions(cluster: &Cluster<'_>, now: Millis) -> impl Iterator<Item = Condition> {
-    let ages = [backup(cluster, now), archive(cluster, now)];
+pub(super) fn conditions(cluster: &Cluster<'_>, choice: BackupChoice, now: Millis) -> impl Iterator<Item = Condition> {
+    let ages = match choice {
+        BackupChoice::Scheduled => [backup(cluster, now), archive(cluster, now)],
+        BackupChoice::Undecided => [undecided(cluster, now), archive(cluster, now)],
+        BackupChoice::None => [None, None],
+    };
     ages.into_iter().flatten().chain(reported(cluster))
+}
+
+/// Whoever makes backups on a schedule of their own has chosen too.
+fn undecided(cluster: &Cluster<'_>, now: Millis) -> Option<Condition> {
+    let last = cluster.findings().map(|(_, findings)| findings.last_backup_at).max()?;
+    if last > 0 {
+        return backup(cluster, now);
+    }
+    let remedy = "restart it with --backup-to, or set Helm's backup.to or Compose's BACKUP_TO; each also takes `none`";
+    Some(
+        BACKUP_MISSING
+            .with("nobody has chosen a backup for this server", remedy)
+            .critical_if(true),
+    )
 }
 
 fn backup(cluster: &Cluster<'_>, now: Millis) -> Option<Condition> {

@@ -112,7 +112,7 @@ kinds! {
         "ACME has failed to renew a certificate that is still valid",
         "Fix the cause in the message, and reload the server";
     BACKUP_MISSING = "backup_missing" Warning "WaggleBackupOld",
-        "The cluster is 26 hours old and has no backup",
+        "The cluster is 26 hours old and has no backup. It is critical at once if nobody has chosen one",
         "[Schedule one](backup.md)";
     BACKUP_OLD = "backup_old" Warning "WaggleBackupOld",
         "No backup has completed for 26 hours",

@@ -50,6 +50,7 @@ fn conditions(zones: &[&str], change: impl Fn(u64, &mut Option<wire::NodeFinding
             placement: &placement,
             statuses: &statuses,
         },
+        BackupChoice::default(),
         NOW,
     );
     assert!(found.iter().all(|condition| !condition.remedy.is_empty()));
@@ -140,7 +141,13 @@ fn a_gateway_is_told_of_its_clock_and_of_a_short_list() {
         placement: &placement,
         statuses: &statuses,
     };
-    let messages = |now| Vec::from_iter(of_cluster(&cluster, now).into_iter().map(|condition| condition.message));
+    let messages = |now| {
+        Vec::from_iter(
+            of_cluster(&cluster, BackupChoice::default(), now)
+                .into_iter()
+                .map(|condition| condition.message),
+        )
+    };
     assert!(messages(NOW.plus(Millis::SECOND)).is_empty());
     assert_eq!(
         messages(NOW.plus(7_200 * Millis::SECOND)),

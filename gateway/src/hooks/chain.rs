@@ -6,7 +6,6 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use tokio::time::Instant;
-use waggle_domain::base::scope::namespace_of;
 use waggle_proto::wire::{PendingWrite, PrepareWriteReply, PrepareWriteRequest};
 
 use super::config::{Hook, Program};
@@ -64,7 +63,7 @@ impl Chain<'_> {
     async fn run(&mut self, installed: &[Hook], request: &mut dyn Hooked) -> Result<(), Fault> {
         // Only the node knows the namespace of an update.
         let known = match request.scope() {
-            Some(scope) => Some(self.namespaces_of(&scope.project).await?),
+            Some(scope) => Some(names_of(self.app, self.caller, &scope.project).await?),
             None => None,
         };
         for raw in [true, false] {
@@ -78,23 +77,17 @@ impl Chain<'_> {
                 return Ok(());
             }
             request.replace(prepared.write.unwrap_or_default())?;
-            let mut namespaces = self.namespaces_of(&prepared.namespace).await?;
-            namespaces.extend(known.iter().flatten().cloned());
-            for hook in select(installed, raw, Some(&namespaces)) {
+            self.call.is_masked.fetch_or(prepared.is_masked, Ordering::Relaxed);
+            let names = names_of(self.app, self.caller, &prepared.project).await?;
+            for hook in select(installed, raw, Some(&names)) {
+                if matches!(hook.program, Program::Extractor(_)) && request.operation() == super::message::OPERATION {
+                    continue;
+                }
                 let event = self.event(&*request, &prepared.namespace, prepared.auto_extract);
                 self.step(hook, &event, &mut *request).await?;
             }
         }
         Ok(())
-    }
-
-    /// A hook that covers any name of a renamed project runs, because no rename can check a gateway's file.
-    async fn namespaces_of(&self, project: &str) -> Result<Vec<String>, Fault> {
-        let sharing = self.app.sharing.of(self.app, &self.caller.tenant).await?;
-        let mut namespaces = sharing.projects.list().names_of(project);
-        namespaces.retain(|name| namespace_of(name) == *name);
-        namespaces.push(namespace_of(project));
-        Ok(namespaces)
     }
 
     async fn prepare(&self, write: PendingWrite, redact: bool) -> Result<PrepareWriteReply, Fault> {
@@ -165,6 +158,13 @@ impl Chain<'_> {
         let input = format!("{event}\n");
         Ok(process::run(path, args, input.as_bytes(), timeout).await)
     }
+}
+
+/// A hook runs if it covers a project's namespace or any of its names.
+pub(super) async fn names_of(app: &App, caller: &Caller, project: &str) -> Result<Vec<String>, Fault> {
+    let sharing = app.sharing.of(app, &caller.tenant).await?;
+    let names = sharing.projects.list().names_for_rules(project);
+    Ok([vec![names.namespace], names.others].concat())
 }
 
 /// The hooks of one phase that cover one of these namespaces, or that may do so if those are unknown.

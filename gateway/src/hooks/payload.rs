@@ -164,7 +164,7 @@ fn without_nulls(mut payload: Value) -> Value {
     payload
 }
 
-fn patched(mut payload: Value, delta: Map<String, Value>, allowed: &[&str]) -> Result<Value, String> {
+pub(super) fn patched(mut payload: Value, delta: Map<String, Value>, allowed: &[&str]) -> Result<Value, String> {
     if delta.keys().any(|key| !allowed.contains(&key.as_str())) {
         return Err(format!("may change only {}", allowed.join(", ")));
     }
@@ -195,7 +195,7 @@ fn merge(target: &mut Value, patch: Value) {
     *target = Value::Object(members);
 }
 
-fn field<T: DeserializeOwned>(payload: &Value, name: &str) -> Result<T, String> {
+pub(super) fn field<T: DeserializeOwned>(payload: &Value, name: &str) -> Result<T, String> {
     T::deserialize(&payload[name]).map_err(|_| format!("removed {name} or gave it the wrong type"))
 }
 

@@ -7,11 +7,12 @@ use http::{HeaderMap, Method, Uri};
 use serde_json::Value;
 use waggle_config::limits::REQUEST_ID_BYTES_MAX;
 
+use crate::arguments::Surface;
 use crate::arguments::{Arguments, FieldKind};
 use crate::auth::{names_tenant, tenant_given};
 use crate::body;
 use crate::fault::Fault;
-use crate::ops::{Endpoint, Entry, Payload, RawBody, Request, Route, registry};
+use crate::ops::{Entry, Payload, RawBody, Request, Route, registry};
 use crate::state::App;
 
 const ADMIN_BODY_BYTES_MAX: usize = 64 * 1024;
@@ -31,7 +32,7 @@ pub(super) async fn read(
     let (mut parts, body) = request.into_parts();
     let id = idempotency_key(&parts.headers)?.map(|id| checked_request_id("Idempotency-Key", id));
     let mut request = Request::new(
-        Endpoint::REST,
+        Surface::Rest,
         query(entry, route, &parts.uri)?,
         id.transpose()?.unwrap_or(request_id.to_owned()),
     );

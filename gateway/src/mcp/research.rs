@@ -9,9 +9,10 @@ use serde_json::{Value, json};
 use waggle_domain::base::owner::person_of;
 use waggle_domain::governance::members::Access;
 
+use crate::arguments::Surface;
 use crate::auth::Caller;
 use crate::fault::Fault;
-use crate::ops::{Endpoint, Request, execute, registry};
+use crate::ops::{Request, execute, registry};
 use crate::sharing::Sharing;
 use crate::state::App;
 use crate::studio_links;
@@ -116,7 +117,7 @@ impl Research<'_> {
     async fn run(&self, operation: &str, arguments: Value) -> Result<Value, Fault> {
         let entry = registry::find(operation).ok_or_else(Fault::internal)?;
         let mut request = Request::new(
-            Endpoint::RESEARCH,
+            Surface::Rest,
             arguments.as_object().cloned().unwrap_or_default(),
             self.request_id.to_owned(),
         );

@@ -20,12 +20,13 @@ use tokio_util::sync::CancellationToken;
 
 use super::{defaults, research};
 use crate::arguments::Arguments;
+use crate::arguments::Surface;
 use crate::auth::Caller;
 use crate::fault::Fault;
 use crate::http::request::{base_url, checked_request_id, idempotency_key};
 use crate::mcp::policy;
 use crate::mcp::schema::{self, INSTRUCTIONS};
-use crate::ops::{Endpoint, Entry, Request, ToolSet, agent, execute, registry};
+use crate::ops::{Entry, Request, ToolSet, agent, execute, registry};
 use crate::response::Fitted;
 use crate::state::App;
 use crate::trace::{self, Trace};
@@ -95,13 +96,13 @@ fn is_modern(context: &RequestContext<RoleServer>) -> bool {
 }
 
 impl Mcp {
-    fn endpoint(&self) -> Endpoint {
+    fn surface(&self) -> Surface {
         if self.is_research {
-            Endpoint::RESEARCH
+            Surface::Rest
         } else if self.set == ToolSet::Agent {
-            Endpoint::AGENT
+            Surface::Agent
         } else {
-            Endpoint::MCP
+            Surface::Mcp
         }
     }
 
@@ -129,7 +130,7 @@ impl Mcp {
                 bounded,
                 defaults: defaults::of(&asked.parts.uri)?,
                 read_after: meta("waggle/readAfter").map(str::to_owned),
-                ..Request::new(self.endpoint(), arguments, request_id(context, asked)?)
+                ..Request::new(self.surface(), arguments, request_id(context, asked)?)
             })
         };
         Ok(execute(&self.app, asked.caller, tool, request).await?.content)
@@ -138,11 +139,7 @@ impl Mcp {
     /// Runs an operation without arguments or token budget, for a resource or a completion.
     async fn read(&self, operation: &str, asked: &Asked<'_>) -> Result<Fitted, Fault> {
         let entry = registry::find(operation).ok_or_else(Fault::internal)?;
-        let request = Request::new(
-            self.endpoint().unbudgeted(),
-            Arguments::new(),
-            asked.request_id.to_owned(),
-        );
+        let request = Request::new(Surface::Rest, Arguments::new(), asked.request_id.to_owned());
         Ok(Box::pin(execute(&self.app, asked.caller, entry, ready(Ok(request))))
             .await?
             .content)

@@ -43,7 +43,8 @@ impl Lines<'_> {
             wording.written_by.clear();
         }
         let mut marks = self.origin(&memory.origin_site, &memory.relaying_site, &wording);
-        marks.extend(self.scope_marks(memory.scope.as_ref(), attributes.audience("") == Audience::Team));
+        let is_for_team = attributes.audience("") == Audience::Team && !attributes.names_no_readers();
+        marks.extend(self.scope_marks(memory.scope.as_ref(), is_for_team));
         if hit.imported > 0 {
             let what = match attributes.is_document() {
                 true => "Sections of documents that were imported or changed",

@@ -2,13 +2,10 @@
 
 use waggle_domain::base::scope::name_key;
 use waggle_domain::graph::attributes::{Audience, MemoryAttributes};
+use waggle_formats::redaction::{MASKED, PRIVATE_TEXT_REMOVED};
 use waggle_proto::wire;
 
 use super::output;
-
-/// The warning for a write that keeps its `<private>` elements.
-pub(crate) const PRIVATE_TEXT_KEPT: &str =
-    "private_text_kept: the text between <private> tags is stored like any other; remove it before you send it";
 
 output! {
     pub(crate) struct Readers {
@@ -21,7 +18,15 @@ output! {
 
 impl Readers {
     pub(crate) fn of_project(project: &str) -> Self {
-        Self::new(project, &MemoryAttributes::default())
+        let new = MemoryAttributes::default();
+        Self::new(
+            project,
+            &if project.trim().is_empty() {
+                new.for_nobody_named()
+            } else {
+                new
+            },
+        )
     }
 
     pub(crate) fn of_memory(memory: &wire::Memory) -> Self {
@@ -35,6 +40,14 @@ impl Readers {
             Audience::Author => (
                 "author",
                 format!("It is personal: only you can read it, in the project {project}"),
+            ),
+            Audience::Team if attributes.names_no_readers() => (
+                "team",
+                "It names no project, so it is for the whole team, and for no end user".to_owned(),
+            ),
+            Audience::Repository if attributes.reaches_end_users(&key) => (
+                "end_users",
+                format!("It is for everybody who reads the project {project}, and for every end user below it"),
             ),
             Audience::Team => (
                 "team",
@@ -57,15 +70,11 @@ impl Readers {
     }
 }
 
-/// What an importer is told about records that every end user can read, and about those with private text.
-pub(crate) fn import_warnings(for_end_users: u64, with_private_text: u64) -> Vec<String> {
-    let reach = format!(
-        "reaches_end_users: {for_end_users} of the records have no project, so every end user of an application can read \
-         them; import into a project, or notes into .all for the team alone"
-    );
+/// What an importer is told about masked and private text.
+pub(crate) fn import_warnings(masked: u64, with_private_text: u64) -> Vec<String> {
     let all = [
-        (for_end_users, reach),
-        (with_private_text, PRIVATE_TEXT_KEPT.to_owned()),
+        (masked, MASKED.to_owned()),
+        (with_private_text, PRIVATE_TEXT_REMOVED.to_owned()),
     ];
     all.into_iter()
         .filter(|(count, _)| *count > 0)

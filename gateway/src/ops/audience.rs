@@ -3,21 +3,21 @@
 use std::borrow::Cow;
 
 use serde_json::Value;
-use waggle_domain::base::owner::person_of;
+use waggle_domain::base::owner::{PERSONAL, is_all_users, person_of};
 use waggle_domain::base::scope::name_key;
+use waggle_domain::cluster::meta::KeyScopes;
 use waggle_domain::cluster::people::PersonKind;
 use waggle_domain::governance::repositories::{ALL, THIS_SITE};
 
-use super::endpoint::Endpoint;
-use super::operation::{Entry, ProjectUse};
+use super::operation::{EndUsers, Entry, ProjectUse};
 use super::placement::{self, Placed};
-use crate::arguments::Arguments;
+use crate::arguments::{Arguments, Surface};
 use crate::auth::Caller;
 use crate::fault::Fault;
 use crate::state::App;
 
 pub(super) struct Resolved<'a> {
-    /// As confined by the project and the endpoint.
+    /// As confined by the project.
     pub(super) caller: Cow<'a, Caller>,
     /// The call named the project `.all`.
     pub(super) is_for_team: bool,
@@ -30,21 +30,33 @@ pub(super) async fn resolve<'a>(
     app: &App,
     caller: &'a Caller,
     entry: &Entry,
-    endpoint: Endpoint,
+    surface: Surface,
     bounded: bool,
     arguments: &mut Arguments,
 ) -> Result<Resolved<'a>, Fault> {
     let given = entry.field("project").and(arguments.get("project"));
-    let is_for_team = given.and_then(Value::as_str).is_some_and(|name| name_key(name) == ALL);
+    let named = name_key(given.and_then(Value::as_str).unwrap_or_default());
+    let is_for_team = named == ALL;
+    let is_malformed = given.is_some_and(|project| !project.is_string() && !project.is_null());
+    let covers_all = covers_end_users(caller, entry, arguments);
     let mut caller = Cow::Borrowed(caller);
-    if let Some(repository) = recorded_in(app, &caller).await? {
+    let names_personal = named == PERSONAL || person_of(&named).is_some();
+    let recorded = recorded_in(app, &caller).await?;
+    let is_recorded = recorded.is_some();
+    if let Some(repository) = recorded {
+        // Hooks record the answer for the team. The briefing of the repository has the caller's preferences, and no other personal note.
+        if entry.is_briefing && named.is_empty() && caller.person().is_some() {
+            arguments.insert("project".to_owned(), repository.clone().into());
+        } else if entry.is_read_only() && !entry.is_briefing && !names_personal && !names_item(arguments) {
+            caller.to_mut().identity.hides_personal = entry.end_users != EndUsers::Covered;
+        }
         caller.to_mut().identity.destinations.push(repository);
     }
-    let is_malformed = given.is_some_and(|project| !project.is_string() && !project.is_null());
     let mut placed = place(app, &caller, entry, bounded, arguments).await?;
     if is_for_team && (entry.has_turns || arguments.contains_key("transcript")) {
         placed.project = Some(ALL.to_owned());
-    } else if !is_for_team && !is_malformed && stays_inside(app, &caller, entry, endpoint, &placed).await? {
+    } else if !is_for_team && !is_malformed && surface == Surface::Agent && stays_at_this_site(&caller, entry, &placed)
+    {
         placed.project = Some(THIS_SITE.to_owned());
     }
     if let Some(project) = placed.project {
@@ -57,6 +69,9 @@ pub(super) async fn resolve<'a>(
         }
         // Hooks record what an agent makes of a briefing, in the briefing's project.
         let key = name_key(&project);
+        if entry.is_briefing && is_recorded && !names_personal && person_of(&key).is_some() {
+            caller.to_mut().identity.hides_personal = true;
+        }
         if entry.is_briefing && (is_for_team || !key.is_empty()) && person_of(&key).is_none() {
             caller.to_mut().identity.destinations.push(project.clone());
         }
@@ -67,7 +82,7 @@ pub(super) async fn resolve<'a>(
         let project = arguments.get("project").and_then(Value::as_str).unwrap_or_default();
         caller.to_mut().identity.destinations.push(project.to_owned());
     }
-    if caller.identity.end_user.is_none() && endpoint.hides_end_users(&caller, entry.is_briefing) {
+    if caller.identity.end_user.is_none() && !covers_all && !is_all_users(&named) {
         caller.to_mut().identity.hides_end_users = true;
     }
     Ok(Resolved {
@@ -75,6 +90,27 @@ pub(super) async fn resolve<'a>(
         is_for_team,
         warning: placed.warning,
     })
+}
+
+/// A model has chosen what a service stores, and has named no project. No rule for another site may send that.
+fn stays_at_this_site(caller: &Caller, entry: &Entry, placed: &Placed) -> bool {
+    let has_project = placed.project.as_deref().is_some_and(|name| !name.trim().is_empty());
+    entry.project_use == ProjectUse::Stores && caller.kind() == Some(PersonKind::Service) && !has_project
+}
+
+/// Whether a call reaches the end users without naming them. Only one that searches, lists or stores does not.
+fn covers_end_users(caller: &Caller, entry: &Entry, arguments: &Arguments) -> bool {
+    match entry.end_users {
+        EndUsers::Covered => true,
+        EndUsers::ListedForAdministrators if caller.scopes.contains(KeyScopes::ADMIN_READ) => true,
+        _ if entry.is_admin() || names_item(arguments) => true,
+        _ => !entry.is_read_only() && entry.project_use != ProjectUse::Stores,
+    }
+}
+
+fn names_item(arguments: &Arguments) -> bool {
+    let is_given = |name: &&str| arguments.get(*name).is_some_and(|id| !id.is_null());
+    ["node_id", "edge_id", "memory_id"].iter().any(is_given)
 }
 
 async fn place(
@@ -149,24 +185,4 @@ async fn refuse_if_recorded(app: &App, caller: &Caller, project: &str) -> Result
          app, or outside this repository"
     );
     Err(Fault::new("not_a_member", what).with_field("project"))
-}
-
-/// Whether this is a service's write without a project, in a tenant that lists its projects.
-async fn stays_inside(
-    app: &App,
-    caller: &Caller,
-    entry: &Entry,
-    endpoint: Endpoint,
-    placed: &Placed,
-) -> Result<bool, Fault> {
-    let has_project = placed.project.as_deref().is_some_and(|name| !name.trim().is_empty());
-    if !endpoint.keeps_notes_inside
-        || entry.project_use != ProjectUse::Stores
-        || caller.kind() != Some(PersonKind::Service)
-        || has_project
-    {
-        return Ok(false);
-    }
-    let sharing = app.sharing.of(app, &caller.tenant).await?;
-    Ok(sharing.projects.list().exists())
 }

@@ -12,7 +12,6 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::state::min_format::upgrade_required;
 use waggle_proto::wire::{CallContext, GetPlacementRequest, ReadPoint};
 
-use super::endpoint::Endpoint;
 use super::operation::Entry;
 use crate::arguments::{Arguments, Surface};
 use crate::auth::Caller;
@@ -25,7 +24,7 @@ use crate::state::App;
 
 /// A call as an adapter received it.
 pub(crate) struct Request {
-    pub(crate) endpoint: Endpoint,
+    pub(crate) surface: Surface,
     pub(crate) arguments: Arguments,
     /// What the connection gives where the call does not.
     pub(crate) defaults: Arguments,
@@ -43,9 +42,9 @@ pub(crate) struct Request {
 }
 
 impl Request {
-    pub(crate) fn new(endpoint: Endpoint, arguments: Arguments, request_id: String) -> Self {
+    pub(crate) fn new(surface: Surface, arguments: Arguments, request_id: String) -> Self {
         Self {
-            endpoint,
+            surface,
             arguments,
             defaults: Arguments::new(),
             request_id,
@@ -76,7 +75,6 @@ pub(crate) struct Context<'a> {
     pub(super) call: Call,
     pub(super) now: Millis,
     pub(super) surface: Surface,
-    pub(super) is_verbatim: bool,
     /// The project and the agent that the call means.
     pub(super) scope: waggle_domain::base::scope::Scope,
     /// Whether the caller named a project, other than the connection's default.

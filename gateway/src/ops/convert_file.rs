@@ -17,8 +17,6 @@ pub(super) struct ConvertFile {
     name: Name<SCOPE_PART_BYTES_MAX>,
     /// Replaces the file's own. Required for a coding client's log
     project: Name<SCOPE_PART_BYTES_MAX>,
-    /// Give each user of a mem0 export a project below `project`; import the result without one
-    per_user: bool,
     /// Convert a coding client's log to episodes
     episodes: bool,
 }
@@ -32,6 +30,8 @@ output! {
         format?: Option<&'static str>,
         /// In base64, for the import route.
         file?: Option<String>,
+        /// Each user of a mem0 export has got a project below `project`, so import the file without one.
+        has_users?: bool,
         /// That route's `format`.
         file_format?: Option<&'static str>,
         /// Each is the body of a hand-off.
@@ -84,26 +84,16 @@ impl Operation for ConvertFile {
         let source = uploads.find(&upload.id, cx.caller, cx.app.clock.wall())?;
         let (stem, ending) = self.name.0.rsplit_once('.').unwrap_or((&self.name.0, ""));
         let note = matches!(ending.to_lowercase().as_str(), "md" | "markdown").then(|| stem.to_owned());
-        let per_user = Some(self.project.0.trim().to_owned()).filter(|project| self.per_user && !project.is_empty());
-        let (has_users, options) = (
-            per_user.is_some(),
-            Options {
-                note,
-                passphrase,
-                per_user,
-                episodes: false,
-            },
-        );
+        let options = Options {
+            note,
+            passphrase,
+            project: self.project.0.trim().to_owned(),
+            episodes: false,
+        };
         let turn = std::sync::Arc::clone(&transfer.converting).lock_owned().await;
         let (mut conversion, held) =
             blocking(move || Ok((convert(&source, &options, now)?, (source, options, turn)))).await?;
 
-        if self.per_user && !(has_users && conversion.format == Some(Format::Mem0)) {
-            return Err(Fault::validation(
-                "per_user",
-                "a project for each user needs an export of mem0, and a project",
-            ));
-        }
         let is_log = conversion.format.is_some_and(Format::is_client_log);
         if is_log && self.project.0.trim().is_empty() {
             return Err(Fault::validation(
@@ -149,6 +139,7 @@ impl Operation for ConvertFile {
         Ok(Reply::from(Converted {
             episodes,
             format: conversion.format.map(Format::word),
+            has_users: conversion.has_users,
             file_format: conversion.file.as_ref().map(|(format, _)| *format),
             file: conversion.file.map(|(_, bytes)| STANDARD.encode(bytes)),
             conversations: conversion

@@ -2,6 +2,7 @@
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use axum::body::Body;
 use futures::FutureExt as _;
@@ -12,6 +13,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 use waggle_domain::base::scope::Scope;
 use waggle_formats::handoff::utc_offset_minutes;
+use waggle_formats::redaction::MASKED;
 
 use super::audience::{self, Resolved};
 use super::context::{Context, Request, select_tenant};
@@ -80,7 +82,7 @@ async fn run(
         caller.require_operator()?;
     }
     let Request {
-        endpoint,
+        surface,
         mut arguments,
         defaults,
         request_id,
@@ -90,7 +92,6 @@ async fn run(
         read_after,
         body,
     } = request.await?;
-    let surface = endpoint.surface;
     let selected_tenant = tenants
         .iter()
         .try_fold(None, |selected, named| select_tenant(caller, selected, named))?;
@@ -102,12 +103,12 @@ async fn run(
     let names_project = is_given(&arguments, "project") && arguments.get("project") != defaults.get("project");
     add_defaults(entry, caller, defaults, &mut arguments);
     let asked_project = text_of(&arguments, "project").to_owned();
-    let private = screening::screen(entry, surface, caller, &mut arguments)?;
+    let private = screening::screen(entry, surface, &mut arguments)?;
     let Resolved {
         caller,
         is_for_team,
         warning,
-    } = Box::pin(audience::resolve(app, caller, entry, endpoint, bounded, &mut arguments)).await?;
+    } = Box::pin(audience::resolve(app, caller, entry, surface, bounded, &mut arguments)).await?;
     let caller = &*caller;
     if surface == Surface::Agent {
         agent::add_defaults(entry, &mut arguments);
@@ -143,7 +144,6 @@ async fn run(
         },
         names_project,
         surface,
-        is_verbatim: endpoint.is_verbatim,
         utc_offset_minutes: arguments
             .get("observed_at")
             .or_else(|| arguments.get("valid_from"))
@@ -184,6 +184,9 @@ async fn run(
         .warn(Box::pin(members::rename_warning(&cx, &asked_project)).await);
     reply.answer.warn(warning);
     reply.answer.warn(private);
+    reply
+        .answer
+        .warn(cx.call.is_masked.load(Ordering::Relaxed).then(|| MASKED.to_owned()));
     reply.answer.warn(skipped);
     if entry.project_use == ProjectUse::Stores && surface != Surface::Rest {
         reply

@@ -1,8 +1,10 @@
+mod hooked;
+
 use std::time::Duration;
 
 use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::repositories::ALL;
-use waggle_formats::foreign::has_private;
+use waggle_formats::redaction::{MASKED, PRIVATE_TEXT_REMOVED};
 
 use super::operation::ProjectUse;
 use super::placement::place;
@@ -75,7 +77,6 @@ impl Operation for Handoff {
             return Err(crate::auth::tenant_given());
         }
         let is_for_team = name_key(&scope.project) == ALL;
-        let has_private = messages.iter().any(|message| has_private(&message.content));
         let placed = Box::pin(place(cx.app, cx.caller, ProjectUse::Stores, Some(scope.project))).await?;
         scope.project = if is_for_team {
             ALL.to_owned()
@@ -95,7 +96,7 @@ impl Operation for Handoff {
             });
         }
         let while_absent = given - messages.len();
-        let request = wire::HandoffRequest {
+        let mut request = wire::HandoffRequest {
             context: None,
             scope: Some(wire::Scope {
                 project: scope.project.clone(),
@@ -108,7 +109,9 @@ impl Operation for Handoff {
             dry_run: self.dry_run,
             episodes: self.episodes,
             time_ms: 0,
+            lists_new: false,
         };
+        let judged = Box::pin(hooked::judge(cx, &mut request)).await?;
         // Messages are deduplicated by content, so each request has an id of its own and the time after its upload.
         let deadline = tokio::time::Instant::now() + cx.app.limits.call_time_default();
         let call = crate::route::Call::new(uuid::Uuid::now_v7().to_string(), 0, deadline, !self.dry_run);
@@ -116,10 +119,11 @@ impl Operation for Handoff {
             time_ms: left.saturating_sub(MARGIN).as_millis() as u64,
             ..request.clone()
         };
-        let reply = cx.app.cluster.call_with(cx.caller, &call, attempt).await?;
+        let mut reply = cx.app.cluster.call_with(cx.caller, &call, attempt).await?;
+        reply.messages_left += judged.left as u32;
         let mut warnings = ignored.warnings();
         warnings.extend(scope.session_id.is_empty().then(|| NO_SESSION.to_owned()));
-        warnings.extend(has_private.then(|| PRIVATE_TEXT_KEPT.to_owned()));
+        warnings.extend(judged.warnings);
         warnings.extend(node_warnings(&reply).into_iter().chain(placed.warning));
         warnings.extend(
             (while_absent > 0)
@@ -193,6 +197,7 @@ pub(super) fn to_wire(message: crate::handoff::Message) -> wire::HandoffMessage 
         timestamp: message.timestamp.map(|at| at.0),
         utc_offset_minutes: message.utc_offset_minutes,
         message_id: message.message_id,
+        is_left_out: false,
     }
 }
 
@@ -222,8 +227,10 @@ fn node_warnings(reply: &wire::HandoffReply) -> Vec<String> {
         ),
         (
             secrets,
-            format!("{secrets} secrets were omitted from what was extracted; the messages are stored as they are"),
+            format!("{secrets} secrets were omitted from what was extracted"),
         ),
+        (reply.masked, MASKED.to_owned()),
+        (reply.with_private_text, PRIVATE_TEXT_REMOVED.to_owned()),
         (
             reply.records_erased,
             "messages that were cleared here stay cleared; they count as skipped".to_owned(),

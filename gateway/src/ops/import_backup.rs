@@ -162,7 +162,7 @@ impl ImportOptions {
         };
         Ok(BackupImported {
             format: done.format,
-            warnings: import_warnings(reply.for_end_users, reply.with_private_text),
+            warnings: import_warnings(reply.masked, reply.with_private_text),
             nodes_created: nodes.created,
             nodes_updated: nodes.updated,
             nodes_unchanged: nodes.unchanged,

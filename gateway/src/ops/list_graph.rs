@@ -270,7 +270,6 @@ async fn read_page(
             authors: authors.clone(),
             for_end_users: false,
             filter: filter.clone(),
-            hides_deleted: cx.caller.identity.is_viewer,
             without_documents: *is_narrowed && *what == What::Memories,
             without_session: *is_narrowed && *what == What::Turns,
             by_last_wording: worded_by.is_some(),

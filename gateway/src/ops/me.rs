@@ -24,8 +24,8 @@ output! {
         kind?: &'static str,
         /// Absent without personal memory.
         personal_project?: Option<String>,
-        /// The repositories that the tenant shares. Absent if it shares all.
-        repositories?: Option<Vec<String>>,
+        /// The repositories that the tenant shares.
+        repositories: Vec<String>,
         /// Each is `NAME=PROJECT`.
         repository_aliases?: Vec<String>,
         /// The projects that only their members read, whether the caller is one or not.

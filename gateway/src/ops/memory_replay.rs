@@ -128,7 +128,6 @@ impl Operation for MemoryReplay {
             shown,
             skip,
             sections_around: around,
-            is_recall: !cx.is_verbatim || cx.caller.identity.is_viewer,
         };
         let found = cx.send(request).await?;
         let failed = found

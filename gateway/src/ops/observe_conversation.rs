@@ -1,8 +1,10 @@
 use serde::Serialize;
 use waggle_domain::base::handle::Handle;
+use waggle_domain::base::kind::Role;
 use waggle_domain::base::time::Millis;
 
 use super::prelude::*;
+use crate::hooks::pre_store_message;
 use crate::response::ListOf;
 
 /// The tolerated clock skew.
@@ -77,11 +79,18 @@ impl Operation for ObserveConversation {
         }
         let scope = self.scope.into_wire();
         let project = scope.project.clone();
+        let (mut user_message, mut assistant_response) = (self.user_message.0, self.assistant_response.0);
+        for (role, text) in [
+            (Role::User, &mut user_message),
+            (Role::Assistant, &mut assistant_response),
+        ] {
+            Box::pin(pre_store_message(cx.app, cx.caller, &cx.call, (&scope, role), text)).await?;
+        }
         let request = wire::ObserveRequest {
             context: None,
             scope: Some(scope),
-            user_message: self.user_message.0,
-            assistant_response: self.assistant_response.0,
+            user_message,
+            assistant_response,
             observed_at: self.observed_at.map(|at| at.0),
             utc_offset_minutes: cx.utc_offset_minutes,
         };

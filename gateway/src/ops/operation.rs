@@ -71,6 +71,15 @@ pub(crate) enum Reach {
     Namespaces,
 }
 
+/// Whether a read covers the end users although it names none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum EndUsers {
+    OnlyIfNamed,
+    ListedForAdministrators,
+    /// It must miss nothing, like an export.
+    Covered,
+}
+
 /// What an operation does with its argument `project`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ProjectUse {
@@ -156,13 +165,14 @@ pub(crate) struct Entry {
     pub(crate) aliases: &'static [&'static str],
     pub(crate) reach: Reach,
     pub(crate) project_use: ProjectUse,
+    pub(crate) end_users: EndUsers,
     /// The event type and resource type that a successful read leaves in the audit log.
     pub(crate) read_event: (&'static str, &'static str),
     /// A dry run of it searches the tenant's text, which is audited.
     pub(crate) has_searching_dry_run: bool,
     /// An agent takes its result as context.
     pub(crate) is_context: bool,
-    /// Its result briefs a coding agent, so it has an end user's text only if the call names that user.
+    /// Its result briefs a coding agent.
     pub(crate) is_briefing: bool,
     /// It searches for the contents of a file.
     pub(crate) is_bundle: bool,
@@ -199,6 +209,7 @@ impl Entry {
             aliases: &[],
             reach: Reach::Tenant,
             project_use: ProjectUse::Selects,
+            end_users: EndUsers::OnlyIfNamed,
             read_event: match access {
                 Access::Admin(_) | Access::Operator(_) => ("admin.read", "operation"),
                 Access::Tenant(_) if O::PAYLOAD == Payload::Download => ("export.downloaded", "graph"),

@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use waggle_config::limits::SCOPE_PART_BYTES_MAX;
-use waggle_domain::base::owner::is_end_user;
+use waggle_domain::base::owner::{is_all_users, is_end_user};
 use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::members::Access;
 use waggle_domain::governance::permissions::Right;
-use waggle_domain::governance::projects::List;
 use waggle_domain::governance::repositories::{ALL, personal_project};
 use waggle_proto::wire;
 
@@ -68,20 +67,16 @@ pub(super) async fn place(
         return Ok(unchanged(project));
     }
     let stores = matches!(purpose, ProjectUse::Stores | ProjectUse::Imports);
-    let sharing = if stores && !is_end_user(&key) {
+    let sharing = if stores && !is_end_user(&key) && (!key.is_empty() || caller.person().is_some()) {
         app.sharing.for_write(app, &caller.tenant, &project).await?
     } else {
         app.sharing.of(app, &caller.tenant).await?
     };
     if is_end_user(&key) {
-        let warning = other_case(app, caller, purpose, &project).await?;
-        if let Some(what) = warning.as_ref().filter(|_| sharing.refuses_other_case) {
-            return Err(Fault::validation("project", what.clone()));
+        if let Some(what) = other_case(app, caller, purpose, &project).await? {
+            return Err(Fault::validation("project", what));
         }
-        return Ok(Placed {
-            project: Some(project),
-            warning: warning.map(|what| format!("user_id_case: {what}")),
-        });
+        return Ok(project.into());
     }
     let (list, person) = (sharing.projects.list(), caller.person());
     let resolved = list.resolve(&project).to_owned();
@@ -94,7 +89,7 @@ pub(super) async fn place(
             Some(own) if is_stored(&own).await? => {
                 Some(format!("this was the shared project; your personal one is {own}"))
             }
-            _ => other_name(app, caller, list, &project).await?,
+            _ => None,
         };
         return Ok(Placed {
             project: Some(project),
@@ -102,10 +97,7 @@ pub(super) async fn place(
         });
     }
     if removes && own.is_none() {
-        return Ok(Placed {
-            warning: other_name(app, caller, list, &resolved).await?,
-            project: Some(resolved),
-        });
+        return Ok(resolved.into());
     }
     // A question to the handbook is the asker's own. Nobody else should find it there, or its answer.
     if let Some(person) = person
@@ -129,9 +121,11 @@ pub(super) async fn place(
         // The node places each record of the file.
         Some(_) if purpose == ProjectUse::Imports && given.is_none() => Ok(Placed::default()),
         // What was shared under this name before there was a list stays within reach.
-        Some(own) if !stores && !is_stored(&own).await? && is_stored(&resolved).await? => Ok(resolved.into()),
+        Some(own) if !stores && !is_stored(&own).await? && (is_all_users(&key) || is_stored(&resolved).await?) => {
+            Ok(resolved.into())
+        }
         Some(own) => Ok(own.into()),
-        None if stores && caller.is_unclaimed() && !list.admits(&resolved) => Err(not_listed()),
+        None if stores && caller.is_unclaimed() && !key.is_empty() && !list.admits(&resolved) => Err(not_listed()),
         None => Ok(unchanged(resolved)),
     }
 }
@@ -150,22 +144,6 @@ pub(super) async fn is_member(app: &App, caller: &Caller, project: &str) -> Resu
         Err(fault) if fault.code == "not_a_member" => Ok(false),
         Err(fault) => Err(fault),
     }
-}
-
-/// A warning if a removal leaves what a repository has under another of its names.
-async fn other_name(app: &App, caller: &Caller, list: &List, project: &str) -> Result<Option<String>, Fault> {
-    for name in list
-        .names_of(project)
-        .into_iter()
-        .filter(|name| *name != name_key(project))
-    {
-        if let Some(other) = stored_name(app, caller, ProjectUse::Removes, &name).await? {
-            return Ok(Some(format!(
-                "this repository also has the name {other}, whose memory this does not cover"
-            )));
-        }
-    }
-    Ok(None)
 }
 
 /// The spelling under which a project is stored.

@@ -9,7 +9,7 @@ use waggle_domain::cluster::meta::KeyScopes;
 
 use super::admin::edit_projects;
 use super::admin::*;
-use super::operation::{Access, Entry, Operation, ProjectUse, Reach, Route};
+use super::operation::{Access, EndUsers, Entry, Operation, ProjectUse, Reach, Route};
 use crate::arguments::Arguments;
 
 const ANY_KEY: Access = Access::Tenant(KeyScopes::from_bits(0));
@@ -42,6 +42,7 @@ const EXPORTED: (&str, &str) = ("export.created", "graph");
 
 #[rustfmt::skip]
 static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
+    use EndUsers::{Covered, ListedForAdministrators};
     use ProjectUse::{Erases, Groups, Imports, Removes, Stores};
     use Reach::{Namespaces, Team};
     use super::*;
@@ -54,20 +55,20 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         tool::<decompose_and_store::DecomposeAndStore>("decompose_and_store", WRITE).reach(Namespaces).project(Stores),
         tool::<dedup_candidates::DedupCandidates>("dedup_candidates", READ).reach(Namespaces),
         tool::<delete_node::DeleteNode>("delete_node", WRITE).reach(Namespaces).agent(&agent::DELETE_NODE).at("DELETE /api/graph/nodes/{node_id}"),
-        tool::<export_context_bundle::ExportContextBundle>("export_context_bundle", READ).bundle().reach(Namespaces).audited(EXPORTED),
-        tool::<export_file::ExportBackup>("export_graph_backup", READ).reach(Namespaces).audited(EXPORTED).aliases(&["commit", "export_abhi"]),
-        tool::<export_file::ExportHtml>("export_graph_html", READ).reach(Namespaces).audited(EXPORTED),
-        tool::<export_file::ExportVault>("export_markdown_vault", READ).reach(Namespaces).audited(EXPORTED),
+        tool::<export_context_bundle::ExportContextBundle>("export_context_bundle", READ).end_users(Covered).bundle().reach(Namespaces).audited(EXPORTED),
+        tool::<export_file::ExportBackup>("export_graph_backup", READ).end_users(Covered).reach(Namespaces).audited(EXPORTED).aliases(&["commit", "export_abhi"]),
+        tool::<export_file::ExportHtml>("export_graph_html", READ).end_users(Covered).reach(Namespaces).audited(EXPORTED),
+        tool::<export_file::ExportVault>("export_markdown_vault", READ).end_users(Covered).reach(Namespaces).audited(EXPORTED),
         tool::<get_node_history::GetNodeHistory>("get_node_history", READ).reach(Namespaces).context(),
         tool::<get_related::GetRelated>("get_related", READ).reach(Namespaces).context(),
-        tool::<get_stats::GetStats>("get_stats", READ).reach(Namespaces),
+        tool::<get_stats::GetStats>("get_stats", READ).end_users(ListedForAdministrators).reach(Namespaces),
         tool::<get_topics::GetTopics>("get_topics", READ).reach(Namespaces),
         tool::<graph_diff::GraphDiff>("graph_diff", READ).reach(Namespaces).audited(DIFF_READ).context().at("GET /api/graph/diff"),
         tool::<import_backup::ImportBackup>("import_graph_backup", WRITE).project(Imports).aliases(&["import_abhi", "pull"]),
         tool::<import_vault::ImportVault>("import_markdown_vault", WRITE).project(Imports),
-        tool::<list_conflicts::ListConflicts>("list_conflicts", READ).reach(Namespaces).context(),
-        tool::<list_context_scopes::ListContextScopes>("list_context_scopes", READ).reach(Namespaces),
-        tool::<memory_capabilities::MemoryCapabilities>("memory_capabilities", ANY_KEY).reach(Namespaces).core(),
+        tool::<list_conflicts::ListConflicts>("list_conflicts", READ).end_users(ListedForAdministrators).reach(Namespaces).context(),
+        tool::<list_context_scopes::ListContextScopes>("list_context_scopes", READ).end_users(ListedForAdministrators).reach(Namespaces),
+        tool::<memory_capabilities::MemoryCapabilities>("memory_capabilities", ANY_KEY).end_users(Covered).reach(Namespaces).core(),
         tool::<memory_replay::MemoryReplay>("memory_replay", READ).reach(Namespaces).audited(TRANSCRIPT_READ).context().agent(&agent::MEMORY_REPLAY).at("POST /api/memory_replay"),
         tool::<observe_conversation::ObserveConversation>("observe_conversation", WRITE).turns().reach(Namespaces).project(Stores).agent(&agent::OBSERVE_CONVERSATION).core(),
         tool::<prime_context::PrimeContext>("prime_context", READ).briefing().reach(Namespaces).audited(QUERIED).context().agent(&agent::PRIME_CONTEXT).core()
@@ -85,19 +86,19 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<resources::ScopeNames>("scope_names", READ).reach(Namespaces),
 
         // REST.
-        op::<list_graph::ListGraph>("list_graph", READ).reach(Namespaces).audited(SNAPSHOT_READ).at("GET /api/graph"),
-        op::<list_graph::ListNodes>("list_nodes", READ).reach(Namespaces).audited(SNAPSHOT_READ).at("GET /api/graph/nodes"),
-        op::<list_graph::FilterNodes>("filter_nodes", READ).reach(Namespaces).audited(SNAPSHOT_READ).at("POST /api/list"),
-        op::<list_graph::ListEdges>("list_edges", READ).reach(Namespaces).audited(SNAPSHOT_READ).at("GET /api/graph/edges"),
-        op::<list_graph::ListTurns>("list_turns", READ).reach(Namespaces).audited(TRANSCRIPT_READ).at("GET /api/graph/transcripts"),
+        op::<list_graph::ListGraph>("list_graph", READ).end_users(ListedForAdministrators).reach(Namespaces).audited(SNAPSHOT_READ).at("GET /api/graph"),
+        op::<list_graph::ListNodes>("list_nodes", READ).end_users(ListedForAdministrators).reach(Namespaces).audited(SNAPSHOT_READ).at("GET /api/graph/nodes"),
+        op::<list_graph::FilterNodes>("filter_nodes", READ).end_users(ListedForAdministrators).reach(Namespaces).audited(SNAPSHOT_READ).at("POST /api/list"),
+        op::<list_graph::ListEdges>("list_edges", READ).end_users(ListedForAdministrators).reach(Namespaces).audited(SNAPSHOT_READ).at("GET /api/graph/edges"),
+        op::<list_graph::ListTurns>("list_turns", READ).end_users(ListedForAdministrators).reach(Namespaces).audited(TRANSCRIPT_READ).at("GET /api/graph/transcripts"),
         op::<get_node::GetNode>("get_node", READ).reach(Namespaces).at("GET /api/graph/nodes/{node_id}"),
         op::<change_scope::ChangeScope>("change_scope", READ_WRITE).reach(Namespaces).project(Stores).at("POST /api/graph/nodes/{node_id}/scope"),
         op::<split_alias::SplitAlias>("split_alias", WRITE).reach(Namespaces).at("POST /api/graph/split-alias"),
         op::<get_edge::GetEdge>("get_edge", READ).reach(Namespaces).audited(EDGE_READ).at("GET /api/graph/edges/{edge_id}"),
         op::<update_edge::UpdateEdge>("update_edge", WRITE).reach(Namespaces).at("PATCH /api/graph/edges/{edge_id}"),
         op::<delete_edge::DeleteEdge>("delete_edge", WRITE).reach(Namespaces).at("DELETE /api/graph/edges/{edge_id}"),
-        op::<download::DownloadExport>("download_export", READ).reach(Namespaces).at("GET /api/graph/export"),
-        op::<download::DownloadLink>("download_link", READ).reach(Namespaces).at("GET /api/exports/{link}"),
+        op::<download::DownloadExport>("download_export", READ).end_users(Covered).reach(Namespaces).at("GET /api/graph/export"),
+        op::<download::DownloadLink>("download_link", READ).end_users(Covered).reach(Namespaces).at("GET /api/exports/{link}"),
         op::<upload::Upload>("upload", WRITE).at("POST /api/uploads").status(StatusCode::CREATED),
         op::<import_file::ImportFile>("import_file", WRITE).project(Imports).at("POST /api/graph/import"),
         op::<sources::ListSources>("list_sources", READ).reach(Namespaces).at("GET /api/sources"),
@@ -110,8 +111,9 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<handoff::Handoff>("handoff", WRITE).reach(Namespaces).at("POST /api/transcripts/handoff"),
         op::<transcripts::PutTranscript>("put_transcript", WRITE).turns().reach(Namespaces).project(Stores).at("POST /api/transcripts").status(StatusCode::CREATED),
         op::<transcripts::PutTranscripts>("put_transcripts", WRITE).turns().reach(Namespaces).project(Stores).at("POST /api/transcripts/batch").status(StatusCode::CREATED),
-        op::<transcripts::ListTranscripts>("list_transcripts", READ).reach(Namespaces).audited(TRANSCRIPT_READ).at("GET /api/transcripts"),
-        op::<transcripts::GetTranscriptStats>("get_transcript_stats", READ).reach(Namespaces).at("GET /api/transcripts/stats"),
+        op::<transcripts::ListTranscripts>("list_transcripts", READ).end_users(ListedForAdministrators).reach(Namespaces).audited(TRANSCRIPT_READ).at("GET /api/transcripts"),
+        op::<transcripts::GetTranscriptStats>("get_transcript_stats", READ).end_users(Covered).reach(Namespaces).at("GET /api/transcripts/stats"),
+        op::<hidden_matches::CountMatches>("count_matches", READ).end_users(Covered).reach(Namespaces).audited(TRANSCRIPT_READ).at("POST /api/transcripts/matches"),
         op::<transcripts::SweepTranscripts>("sweep_transcripts", WRITE).at("POST /api/transcripts/sweep"),
         op::<transcripts::DeleteTranscript>("delete_transcript", WRITE).reach(Namespaces).at("DELETE /api/transcripts/{transcript_id}"),
         op::<application::GetContext>("get_context", READ).reach(Namespaces).audited(QUERIED).for_model().at("POST /api/context"),
@@ -120,15 +122,15 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<page::GetPage>("get_page", READ).briefing().reach(Namespaces).audited(QUERIED).at("GET /api/page"),
         op::<page::RecallForPrompt>("recall_for_prompt", READ).briefing().reach(Namespaces).audited(QUERIED).at("POST /api/prompt-context"),
         op::<page::ShowRecalled>("show_recalled", READ).briefing().reach(Namespaces).at("POST /api/recalled"),
-        op::<curation::ListUncurated>("list_uncurated", READ).reach(Namespaces).at("GET /api/curation/sessions"),
-        op::<curation::ReadUncurated>("read_uncurated", READ).turns().reach(Namespaces).at("POST /api/curation/turns"),
+        op::<curation::ListUncurated>("list_uncurated", READ).end_users(Covered).reach(Namespaces).at("GET /api/curation/sessions"),
+        op::<curation::ReadUncurated>("read_uncurated", READ).end_users(Covered).turns().reach(Namespaces).at("POST /api/curation/turns"),
         op::<curation::Curate>("curate", WRITE).turns().reach(Namespaces).at("POST /api/curation"),
         op::<curation::UndoCuration>("undo_curation", WRITE).at("POST /api/curation/undo"),
-        op::<approvals::ListApprovals>("list_approvals", READ).audited(APPROVALS_READ).at("GET /api/approvals"),
-        op::<approvals::StreamApprovals>("stream_approvals", READ).audited(APPROVALS_READ).at("GET /api/approvals/stream"),
-        op::<approvals::GetApproval>("get_approval", READ).audited(APPROVALS_READ).at("GET /api/approvals/{id}"),
+        op::<approvals::ListApprovals>("list_approvals", READ).end_users(Covered).audited(APPROVALS_READ).at("GET /api/approvals"),
+        op::<approvals::StreamApprovals>("stream_approvals", READ).end_users(Covered).audited(APPROVALS_READ).at("GET /api/approvals/stream"),
+        op::<approvals::GetApproval>("get_approval", READ).end_users(Covered).audited(APPROVALS_READ).at("GET /api/approvals/{id}"),
         op::<approvals::DecideApproval>("decide_approval", APPROVE).at("POST /api/approvals/{id}"),
-        op::<trash::ListTrash>("list_trash", READ).reach(Namespaces).audited(TRASH_READ).at("GET /api/trash"),
+        op::<trash::ListTrash>("list_trash", READ).end_users(Covered).reach(Namespaces).audited(TRASH_READ).at("GET /api/trash"),
         op::<trash::RestoreTrash>("restore_trash", WRITE).reach(Namespaces).at("POST /api/trash/restore"),
         op::<trash::EmptyTrash>("empty_trash", WRITE).project(Removes).reach(Namespaces).at("POST /api/trash/empty"),
         op::<me::GetMe>("get_me", ANY_KEY).reach(Team).at("GET /api/me"),
@@ -142,8 +144,8 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<people::AddPerson>("add_person", TEAM_WRITE).at("POST /api/people").status(StatusCode::CREATED),
         op::<people::UpdatePerson>("update_person", TEAM_WRITE).at("PATCH /api/people/{id}"),
         op::<people::RemovePerson>("remove_person", TEAM_WRITE).at("DELETE /api/people/{id}"),
-        op::<usage::GetUsage>("get_usage", TEAM_READ).at("GET /api/usage"),
-        op::<users::ListUsers>("list_users", READ).project(Groups).reach(Team).at("GET /api/users"),
+        op::<usage::GetUsage>("get_usage", TEAM_READ).end_users(Covered).at("GET /api/usage"),
+        op::<users::ListUsers>("list_users", READ).end_users(Covered).project(Groups).reach(Team).at("GET /api/users"),
         op::<users::DeleteUser>("delete_user", WRITE).reach(Namespaces).at("POST /api/users/delete"),
         op::<users::EraseUser>("erase_user", ERASE).project(Erases).reach(Namespaces).at("POST /api/users/erase"),
 
@@ -315,6 +317,10 @@ impl Entry {
 
     fn project(self, project_use: ProjectUse) -> Self {
         Self { project_use, ..self }
+    }
+
+    fn end_users(self, end_users: EndUsers) -> Self {
+        Self { end_users, ..self }
     }
 
     fn audited(self, read_event: (&'static str, &'static str)) -> Self {

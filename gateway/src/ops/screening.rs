@@ -1,15 +1,13 @@
 //! What the texts of a write's arguments must not carry into memory: private text, and the markup of a broken tool call.
 
 use serde_json::Value;
-use waggle_formats::foreign::{PrivateWords, has_private, without_private};
+use waggle_formats::foreign::{PrivateWords, has_unclosed_private, private_ranges, without_private_ranges};
+use waggle_formats::redaction::PRIVATE_TEXT_REMOVED;
 
 use super::operation::{Entry, ProjectUse};
 use crate::arguments::{Arguments, Surface};
-use crate::auth::Caller;
 use crate::fault::Fault;
-use crate::model::PRIVATE_TEXT_KEPT;
 
-const PRIVATE_TEXT_REMOVED: &str = "the text between <private> tags was left out";
 const PROSE_FIELDS: [&str; 7] = [
     "label",
     "content",
@@ -22,18 +20,12 @@ const PROSE_FIELDS: [&str; 7] = [
 /// The element in which a model writes an argument, if it does not use the argument's name.
 const PARAMETER: &str = "parameter";
 
-/// Returns a warning if there was private text. A model may have copied it from its user. A program sends what it means.
-pub(super) fn screen(
-    entry: &Entry,
-    surface: Surface,
-    caller: &Caller,
-    arguments: &mut Arguments,
-) -> Result<Option<String>, Fault> {
+/// Returns a warning if there was private text.
+pub(super) fn screen(entry: &Entry, surface: Surface, arguments: &mut Arguments) -> Result<Option<String>, Fault> {
     if entry.is_read_only() || entry.is_admin() || entry.project_use == ProjectUse::Imports {
         return Ok(None);
     }
-    let is_persons = caller.person().is_some() && caller.identity.end_user.is_none();
-    let removes = surface == Surface::Agent || (surface == Surface::Mcp && is_persons);
+    let has_offsets = arguments.iter().any(|(name, value)| has_offsets(name, value));
     let (mut has_any, mut private) = (false, PrivateWords::default());
     for (name, value) in arguments.iter_mut() {
         let is_argument = |name: &str| entry.field(name).is_some();
@@ -48,14 +40,20 @@ pub(super) fn screen(
             );
             return Err(Fault::validation(name, what));
         }
-        if removes && is_unclosed(value) {
+        if is_unclosed(value) {
             let what = format!(
                 "field '{name}' has <private> without </private>, so nothing was stored; close it, or leave that text out"
             );
             return Err(Fault::validation(name, what));
         }
-        if visit_private(value, removes, &mut private) {
+        if remove_private(value, &mut private) {
             has_any = true;
+            if has_offsets {
+                let what = format!(
+                    "field '{name}' has <private> text, which would shift the call's offsets; leave that text out"
+                );
+                return Err(Fault::validation(name, what));
+            }
             if ["label", "content"].contains(&name.as_str())
                 && value.as_str().is_some_and(|text| text.trim().is_empty())
             {
@@ -64,44 +62,40 @@ pub(super) fn screen(
             }
         }
     }
-    if has_any && removes {
+    if has_any {
         arguments
             .iter_mut()
             .for_each(|(name, value)| remove_repetitions(name, value, &private));
     }
-    let warning = if removes {
-        PRIVATE_TEXT_REMOVED
-    } else {
-        PRIVATE_TEXT_KEPT
-    };
-    Ok(has_any.then(|| warning.to_owned()))
+    Ok(has_any.then(|| PRIVATE_TEXT_REMOVED.to_owned()))
 }
 
-/// Without one, `Key<Private>` is only a type.
-fn has_closing_tag(text: &str) -> bool {
-    text.as_bytes()
-        .windows(10)
-        .any(|tag| tag.eq_ignore_ascii_case(b"</private>"))
+/// Whether an argument says where in a turn a memory's evidence is.
+fn has_offsets(name: &str, value: &Value) -> bool {
+    match value {
+        Value::Number(_) => ["span_start", "span_end"].contains(&name),
+        Value::Array(items) => items.iter().any(|item| has_offsets(name, item)),
+        Value::Object(fields) => name != "metadata" && fields.iter().any(|(name, field)| has_offsets(name, field)),
+        _ => false,
+    }
 }
 
 fn is_unclosed(value: &Value) -> bool {
     match value {
-        Value::String(text) => text.contains("<private>") && !has_closing_tag(text),
+        Value::String(text) => has_unclosed_private(text),
         Value::Array(items) => items.iter().any(is_unclosed),
         Value::Object(fields) => fields.values().any(is_unclosed),
         _ => false,
     }
 }
 
-/// Whether a value has private text.
-fn visit_private(value: &mut Value, removes: bool, private: &mut PrivateWords) -> bool {
-    let visit = |found: bool, value: &mut Value| visit_private(value, removes, private) || found;
+/// Returns whether a value had private text.
+fn remove_private(value: &mut Value, private: &mut PrivateWords) -> bool {
+    let visit = |found: bool, value: &mut Value| remove_private(value, private) || found;
     match value {
-        Value::String(text) if has_closing_tag(text) && has_private(text) || text.contains("<private>") => {
-            if removes {
-                private.note(text);
-                *text = without_private(text);
-            }
+        Value::String(text) if !private_ranges(text).is_empty() => {
+            private.note(text);
+            *text = without_private_ranges(text);
             true
         }
         Value::Array(items) => items.iter_mut().fold(false, visit),

@@ -10,8 +10,6 @@ use crate::legacy::former_tags::FormerTags;
 
 const NOTHING_SUPERSEDED: &str =
     "nothing was superseded: those IDs are of this memory, of replaced ones, or of turns without a rule";
-const PLACEHOLDER: &str = "[REDACTED:";
-const MASKED: &str = "redacted: a part of the text, such as a credential, was masked before it was stored";
 const BY_KEYWORDS: &str =
     "nearest_by_keywords: a vector was missing, so keywords were compared; search for what this may replace";
 const NOT_COMPARED: &str =
@@ -145,7 +143,6 @@ impl Stored {
         // A hook's pending write can be stored, so the quote joins the request only after the hooks.
         let quote = request.request.take();
         let names_others = !request.supersedes.is_empty();
-        let placeholders = request.content.matches(PLACEHOLDER).count();
         let mut request = crate::hooks::pre_store(cx.app, cx.caller, &cx.call, request).await?;
         let is_quoted = quote.as_ref().is_some_and(|quote| !quote.is_empty());
         request.request = quote;
@@ -162,10 +159,8 @@ impl Stored {
                 line.project = if project.is_empty() { ALL } else { project }.to_owned();
             }
         }
-        let is_masked = stored.created && memory.content.matches(PLACEHOLDER).count() > placeholders;
         let mut warnings = warnings([
             (names_others && reply.superseded.is_empty(), NOTHING_SUPERSEDED),
-            (is_masked, MASKED),
             (reply.has_hidden_words, WORDS_HIDDEN),
             (reply.lacks_request, LACKS_REQUEST),
             (is_quoted, KEEP_OUT),

@@ -11,6 +11,7 @@ use wire::transcripts_request::Action;
 
 use super::prelude::*;
 use crate::arguments::times;
+use crate::hooks::pre_store_message;
 
 const BATCH_TURNS_MAX: usize = 1_000;
 const LINKS_MAX: usize = 256;
@@ -209,7 +210,7 @@ impl From<wire::SweepReport> for SweepReport {
     }
 }
 
-async fn manage(cx: &Context<'_>, action: Action) -> Result<wire::TranscriptsReply, Fault> {
+pub(super) async fn manage(cx: &Context<'_>, action: Action) -> Result<wire::TranscriptsReply, Fault> {
     let action = Some(action);
     cx.send(wire::TranscriptsRequest { context: None, action }).await
 }
@@ -236,6 +237,32 @@ fn new_turn(cx: &Context<'_>, place: &str, turn: GivenTurn) -> Result<request::N
         observed_at: observed_at.map(|at| at.0),
         links: links.collect(),
     })
+}
+
+/// Runs the pre-store hooks on each turn first.
+async fn store(cx: &Context<'_>, mut put: request::Put) -> Result<wire::TranscriptsReply, Fault> {
+    let scope = put.scope.clone().unwrap_or_default();
+    for turn in &mut put.turns {
+        let role = u8::try_from(turn.role)
+            .ok()
+            .and_then(Role::from_number)
+            .ok_or_else(Fault::internal)?;
+        if Box::pin(pre_store_message(
+            cx.app,
+            cx.caller,
+            &cx.call,
+            (&scope, role),
+            &mut turn.text,
+        ))
+        .await?
+        {
+            // The offsets referred to the old text.
+            for link in &mut turn.links {
+                (link.start, link.end) = (None, None);
+            }
+        }
+    }
+    manage(cx, Action::Put(put)).await
 }
 
 impl Operation for PutTranscript {
@@ -268,7 +295,7 @@ impl Operation for PutTranscript {
             scope: Some(scope),
             turns: vec![new_turn(cx, "", turn)?],
         };
-        let stored = manage(cx, Action::Put(put)).await?.transcripts.pop();
+        let stored = store(cx, put).await?.transcripts.pop();
         let stored = stored.ok_or_else(|| Fault::new("not_found", "the turn was stored and has since been deleted"))?;
         let transcript = Transcript::from(stored);
         let readers = Readers::of_project(&transcript.project);
@@ -289,7 +316,7 @@ impl Operation for PutTranscripts {
         }
         let scope = self.scope.into_wire();
         let (readers, scope) = (Readers::of_project(&scope.project), Some(scope));
-        let transcripts = manage(cx, Action::Put(request::Put { scope, turns })).await?.into();
+        let transcripts = store(cx, request::Put { scope, turns }).await?.into();
         Ok(Reply::from(StoredTranscripts { readers, transcripts }))
     }
 }

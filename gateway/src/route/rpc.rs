@@ -1,10 +1,13 @@
 //! The unary RPCs that operations send, each tied to its request type.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use futures::TryFutureExt as _;
 use futures::future::BoxFuture;
 use tonic::{Response, Status};
 use waggle_config::limits::RPC_BYTES_MAX;
+use waggle_proto::masked;
 use waggle_proto::wire::approval_service_client::ApprovalServiceClient;
 use waggle_proto::wire::audit_service_client::AuditServiceClient;
 use waggle_proto::wire::document_service_client::DocumentServiceClient;
@@ -187,7 +190,13 @@ impl Cluster {
         call: &Call,
         request: impl Fn(&CallContext, Duration) -> R + Sync,
     ) -> Result<R::Response, Fault> {
-        let send = |channel, context: CallContext, left| request(&context, left).send(channel, context, left);
+        let send = |channel, context: CallContext, left| {
+            let sent = request(&context, left).send(channel, context, left);
+            sent.inspect_ok(|response| {
+                call.is_masked
+                    .fetch_or(masked::is_in(response.metadata()), Ordering::Relaxed);
+            })
+        };
         self.call_shard(caller, call, send).await
     }
 

@@ -27,7 +27,7 @@ pub(crate) struct Options {
     pub(crate) note: Option<String>,
     pub(crate) passphrase: Option<String>,
     /// The project below which each user of a mem0 export gets one.
-    pub(crate) per_user: Option<String>,
+    pub(crate) project: String,
     pub(crate) episodes: bool,
 }
 
@@ -39,6 +39,7 @@ pub(crate) struct Conversion {
     pub(crate) file: Option<(&'static str, Vec<u8>)>,
     pub(crate) conversations: Vec<(Conversation, Vec<Message>)>,
     pub(crate) skipped: Vec<Skipped>,
+    pub(crate) has_users: bool,
 }
 
 /// A buffer of at most [`BYTES_MAX`].
@@ -192,9 +193,11 @@ fn convert_text(
             author: Principal("file".to_owned()),
             at: now,
         };
-        let (skipped, backup) = buffered(|out| {
-            foreign::convert_memories_per_user(&mut text, detected, &importer, options.per_user.as_deref(), out)
-        })?;
+        let application =
+            foreign::application_of_users(&mut text, detected, Some(&options.project)).map_err(unreadable)?;
+        conversion.has_users = application.is_some();
+        let (skipped, backup) =
+            buffered(|out| foreign::convert_memories_per_user(&mut text, detected, &importer, application, out))?;
         conversion.skipped.push(skipped);
         conversion.file = Some(("backup", backup));
     }

@@ -89,6 +89,7 @@ pub(super) async fn read(
                 graph: true,
                 tombstones: !pages_only,
                 selection: selection.cloned(),
+                is_administrator: caller.scopes.contains(KeyScopes::ADMIN_WRITE),
             });
             async move { client.export(request).await }
         })

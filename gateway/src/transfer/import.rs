@@ -1,5 +1,6 @@
 //! From a file to the node's stream of records: first the whole file is verified, then it is read again and sent.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Request;
 use waggle_domain::cluster::meta::KeyScopes;
+use waggle_domain::governance::repositories::is_shared_name;
 use waggle_domain::graph::record::Record;
 use waggle_formats::abhi::{self, Importer, Loss};
 use waggle_formats::error::ReadError;
@@ -95,6 +97,9 @@ impl FileFormat {
     }
 }
 
+/// Without personal projects and end users. Their names go to the node in one message.
+const FILE_PROJECTS_MAX: usize = 50_000;
+
 /// What was found out about a file before anything is sent.
 struct Verified {
     format: FileFormat,
@@ -111,13 +116,28 @@ pub(crate) async fn run(app: &Arc<App>, caller: &Caller, call: &Call, import: &I
     let verifying = blocking({
         let (app, import) = (Arc::clone(app), import.clone());
         let tenant = caller.tenant.clone();
-        move || verify(&app, &import, tenant.as_str())
+        move || {
+            let mut projects = BTreeSet::new();
+            let mut see = |record: &Record| {
+                if let Some(name) = record.project().filter(|name| is_shared_name(name))
+                    && projects.len() <= FILE_PROJECTS_MAX
+                {
+                    projects.insert(name.to_owned());
+                }
+            };
+            Ok((verify(&app, &import, tenant.as_str(), &mut see)?, projects))
+        }
     });
-    let verified = tokio::time::timeout_at(call.deadline, verifying)
+    let (verified, projects) = tokio::time::timeout_at(call.deadline, verifying)
         .await
         .map_err(|_| too_long())??;
+    if projects.len() > FILE_PROJECTS_MAX {
+        let why = format!("the file has more than {FILE_PROJECTS_MAX} projects; export and import them in parts");
+        return Err(Fault::validation("content", why));
+    }
     let is_admin = caller.scopes.contains(KeyScopes::ADMIN_WRITE);
     let head = ImportHead {
+        projects: projects.into_iter().collect(),
         context: None,
         strategy: import.strategy.into(),
         project: import.project.clone(),
@@ -179,7 +199,7 @@ pub(crate) async fn blocking<T: Send + 'static>(
     }
 }
 
-fn verify(app: &App, import: &Import, tenant: &str) -> Result<Verified, Fault> {
+fn verify(app: &App, import: &Import, tenant: &str, see: &mut dyn FnMut(&Record)) -> Result<Verified, Fault> {
     let signing = &app.transfer.signing;
     let format = FileFormat::detect(&import.source.beginning(BEGINNING_BYTES)?)?;
     let options = backup::Options {
@@ -187,7 +207,8 @@ fn verify(app: &App, import: &Import, tenant: &str) -> Result<Verified, Fault> {
     };
     match format {
         FileFormat::Backup => {
-            let (header, summary) = backup::verify(import.source.open()?, options).map_err(|error| fault_of(&error))?;
+            let (header, summary) =
+                backup::verify_each(import.source.open()?, options, see).map_err(|error| fault_of(&error))?;
             Ok(Verified {
                 format,
                 is_ours: summary.is_signed_by(|key| signing.vouches_for(key, &header.tenant_id, tenant)),
@@ -200,7 +221,10 @@ fn verify(app: &App, import: &Import, tenant: &str) -> Result<Verified, Fault> {
         FileFormat::Abhi => {
             let mut reader = abhi::Reader::open(import.source.open()?, None).map_err(|error| fault_of(&error))?;
             let is_ours = reader.is_signed_by(|key| signing.vouches_for(key, reader.tenant(), tenant));
-            let report = reader.records(&import.importer, import.allow_dangling, |_| Ok::<(), Fault>(()))?;
+            let report = reader.records(&import.importer, import.allow_dangling, |record| {
+                see(&record);
+                Ok::<(), Fault>(())
+            })?;
             Ok(Verified {
                 format,
                 is_ours,
@@ -212,7 +236,10 @@ fn verify(app: &App, import: &Import, tenant: &str) -> Result<Verified, Fault> {
         }
         FileFormat::Waggle => {
             let mut reader = waggle_json::Reader::open(import.source.open()?).map_err(|error| fault_of(&error))?;
-            let report = reader.records(&import.importer, import.allow_dangling, |_| Ok::<(), Fault>(()))?;
+            let report = reader.records(&import.importer, import.allow_dangling, |record| {
+                see(&record);
+                Ok::<(), Fault>(())
+            })?;
             Ok(Verified {
                 format,
                 is_ours: false,

@@ -6,10 +6,9 @@ use std::sync::Arc;
 
 use waggle_domain::base::id::{MemoryId, Principal};
 use waggle_domain::base::kind::Kind;
-use waggle_domain::graph::attributes::Audience;
 use waggle_domain::graph::attributes::{MemoryAttributes, extension, tags};
 use waggle_domain::graph::link::Resolution;
-use waggle_formats::foreign::has_private;
+use waggle_formats::foreign::private_ranges;
 use waggle_formats::vault::{
     Change, MemoryRef, NoteOptions, Plan, StoreLink, StoreMemory, UpdateMemory, is_zip_of_notes,
 };
@@ -70,7 +69,7 @@ pub(crate) async fn run(
     Box::pin(refuse_if_held(app, caller, call, projects)).await?;
     let mut done = VaultImported {
         nodes_unchanged: plan.unchanged,
-        warnings: warnings(&plan, call.is_for_team),
+        warnings: warnings(&plan),
         ..VaultImported::default()
     };
     head.ends_folder = pages.len() > 1;
@@ -112,25 +111,17 @@ fn as_readable_by(caller: &Caller, mut done: VaultImported) -> VaultImported {
     done
 }
 
-fn warnings(plan: &Plan, is_for_team: bool) -> Vec<String> {
-    let (mut for_end_users, mut with_private_text) = (0, 0);
+fn warnings(plan: &Plan) -> Vec<String> {
+    let mut with_private_text = 0;
     for change in &plan.changes {
-        let (audience, text) = match change {
-            Change::StoreMemory(store) => (
-                store
-                    .scope
-                    .project_key()
-                    .is_empty()
-                    .then(|| MemoryAttributes::from_tags(&store.tags).audience("")),
-                Some(&store.content),
-            ),
-            Change::UpdateMemory(update) => (None, update.content.as_ref()),
+        let text = match change {
+            Change::StoreMemory(store) => Some(&store.content),
+            Change::UpdateMemory(update) => update.content.as_ref(),
             _ => continue,
         };
-        for_end_users += u64::from(!is_for_team && audience == Some(Audience::EndUsers));
-        with_private_text += u64::from(text.is_some_and(|text| has_private(text)));
+        with_private_text += u64::from(text.is_some_and(|text| !private_ranges(text).is_empty()));
     }
-    let mut warnings = crate::model::import_warnings(for_end_users, with_private_text);
+    let mut warnings = crate::model::import_warnings(0, with_private_text);
     let is_long = |change: &&Change| matches!(change, Change::StoreMemory(note) if note.stable_id.is_some() && note.content.len() > LONG_NOTE_BYTES);
     let long = plan.changes.iter().filter(is_long).count();
     if long > 0 {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::owner::PersonId;
 use waggle_domain::governance::repositories::Repositories;
+use waggle_domain::governance::repositories::is_shared_name;
 use waggle_formats::graph::Graph;
 use waggle_formats::vault::documents::HAS_ERASED_TEXT;
 use waggle_formats::vault::{ArchiveLimits, Change, Importer, Plan, Reach, read_json, read_zip};
@@ -116,7 +117,7 @@ pub(super) async fn plan(
         let (importer, pages) = files.read(&graph)?;
         let plan = importer.finish();
         let is_unlisted =
-            |change: &Change| matches!(change, Change::StoreMemory(store) if !files.list.admits(&store.scope.project));
+            |change: &Change| matches!(change, Change::StoreMemory(store) if is_shared_name(&store.scope.project) && !files.list.admits(&store.scope.project));
         if is_refused && plan.changes.iter().any(is_unlisted) {
             return Err(crate::sharing::not_listed());
         }

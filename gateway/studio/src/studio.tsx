@@ -98,7 +98,8 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
     const colleagues = people?.filter(
         ({ id, kind, removed_at }) => id !== me?.person?.id && kind === "person" && !removed_at,
     );
-    const start = isFirst && colleagues && (colleagues.length > 0 ? "restored" : team.repositories === null && "setup");
+    const start =
+        isFirst && colleagues && (colleagues.length > 0 ? "restored" : team.repositories.length === 0 && "setup");
     useEffect(() => {
         if (start && !route.page) navigate({ page: start });
     }, [start, route.page]);

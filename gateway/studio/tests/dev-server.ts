@@ -143,10 +143,18 @@ export class Api {
     }
 }
 
+/** Creates the tenant if necessary. A new one shares every project. */
+export async function createTenant(operator: Api, tenant_id: string): Promise<void> {
+    const { existed } = await operator.call<{ existed: boolean }>("POST", "/api/admin/tenants", { tenant_id });
+    if (existed) return;
+    const all = { changes: [{ action: "add", name: "*" }], confirm: true };
+    await operator.call("POST", `/api/admin/projects?tenant_id=${tenant_id}`, all);
+}
+
 /** Creates the tenant if necessary, and a key for it. */
 export async function createKey(site: Site, tenant_id: string, scopes: string[], name = "test"): Promise<Api> {
     const operator = new Api(site.adminUrl, site.operatorKey);
-    await operator.call("POST", "/api/admin/tenants", { tenant_id });
+    await createTenant(operator, tenant_id);
     const body = { tenant_id, name, scopes, unlimited: true };
     return new Api(site.url, (await operator.call<{ key: string }>("POST", "/api/admin/keys", body)).key);
 }

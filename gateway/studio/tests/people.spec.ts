@@ -1,5 +1,5 @@
 import type { Page } from "@playwright/test";
-import { Api, createKey, type Site } from "./dev-server.ts";
+import { Api, createKey, createTenant, type Site } from "./dev-server.ts";
 import {
     button,
     choose,
@@ -25,7 +25,7 @@ const me = (api: Api) =>
 
 async function keyWith(dev: Site, tenant_id: string, fields: object): Promise<Api> {
     const operator = new Api(dev.adminUrl, dev.operatorKey);
-    await operator.call("POST", "/api/admin/tenants", { tenant_id });
+    await createTenant(operator, tenant_id);
     const body = { tenant_id, name: "laptop", scopes: MEMBER, unlimited: true, ...fields };
     return new Api(dev.url, (await operator.call<{ key: string }>("POST", "/api/admin/keys", body)).key);
 }

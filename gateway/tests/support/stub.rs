@@ -187,7 +187,7 @@ impl TranscriptService for Shared {
         let mut request = request.into_inner();
         self.0.enter(request.context.take())?;
         self.0.handoffs.lock().expect("handoffs").push(request);
-        Ok(Response::new(*self.0.handoff_reply.lock().expect("reply")))
+        Ok(Response::new(self.0.handoff_reply.lock().expect("reply").clone()))
     }
 }
 

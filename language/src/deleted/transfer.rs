@@ -12,7 +12,21 @@ use waggle_domain::state::tables::typed::TenantRows;
 
 use crate::legacy::deleted_passages::{all_deleted_passages, hidden_passages, passages};
 
-/// Lets a turn of an export say what recall leaves out of it.
+/// Puts blanks in place of a turn's hidden words, and lets the turn say where those were. Returns whether it had any.
+pub fn blank_for_export(rows: TenantRows<'_>, turn: &mut Turn) -> bool {
+    let spans = super::deleted_spans(rows, turn);
+    if spans.is_empty() {
+        return false;
+    }
+    let mut sources = Vec::from_iter(spans.iter().copied().map(source_at));
+    sources.truncate(Turn::MEMORIES_MAX - 1);
+    sources.push(DeletedSource::Stored);
+    super::blank(&mut turn.text, &spans);
+    DeletedSource::attach(turn, &sources);
+    true
+}
+
+/// Lets a turn of a backup say what readers are not shown of it.
 pub fn mark_for_export(rows: TenantRows<'_>, turn: &mut Turn) {
     let stored = rows.hidden_ranges(turn.id, turn.text.len()).into_iter();
     let mut sources = Vec::from_iter(stored.map(|range| source_at((range.start, range.end))));

@@ -50,7 +50,7 @@ pub(crate) fn select(
         .read()
         .visit_memories(filter, rows.permissions(), |id, summary| match summary {
             Some(summary) if !summary.depends_on_reader => {
-                if is_wanted(summary) && !(is_end_user && summary.is_for_team) {
+                if is_wanted(summary) && (!is_end_user || summary.reaches_end_users) {
                     let summary = Arc::clone(summary);
                     selected.push(Candidate { id, summary });
                 }

@@ -241,7 +241,7 @@ impl Tenant {
             index.add_summaries(Summaries::of_documents(rows, &[document]));
         }
         for turn in rows.turns_after(None, usize::MAX).into_iter().filter(|_| !is_partial) {
-            let document = Document::of_turn(&turn, &waggle_domain::base::scope::namespace_of(&turn.scope.project));
+            let document = Document::of_turn(&turn);
             index.upsert(&document.with_vector(rows.vector(Item::Turn(turn.id)), false));
         }
         let (index, tuning) = (RwLock::new(index), Tuning::default());

@@ -51,7 +51,7 @@ pub(crate) struct Call {
     pub(crate) any_replica: bool,
     /// A model makes the call, at the endpoint for agents.
     pub(crate) is_agent: bool,
-    /// What it stores without a project is for no end user.
+    /// It has named the project `.all`.
     pub(crate) is_for_team: bool,
     request: Option<Request>,
 }
@@ -365,7 +365,8 @@ impl Call {
             return Ok(Written { outcome });
         }
         Box::pin(crate::guards::viewer::authorize(self, &command)).await?;
-        let command = crate::guards::viewer::with_audience(self, command);
+        Box::pin(crate::guards::review::refuse_if_not_holdable(self, &command)).await?;
+        let command = Box::pin(crate::guards::audience::mark(self, command)).await?;
         let command = Box::pin(crate::guards::pins::protect(self, command)).await?;
         let command = Box::pin(crate::guards::review::decide(self, command)).await?;
         let proposal = Proposal {

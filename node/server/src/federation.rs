@@ -4,6 +4,7 @@ mod admin;
 mod background;
 mod branches;
 mod erasures;
+mod first_list;
 mod health;
 mod imports;
 mod link_report;
@@ -43,6 +44,7 @@ use waggle_proto::wire::federation::{Call, Reply};
 use crate::cluster::at_leader;
 use crate::engine::Engine;
 use crate::error::CallError;
+pub(crate) use terms::quoted;
 
 /// This node's part in its site.
 pub(crate) struct Site {

@@ -3,6 +3,7 @@
 
 pub(crate) mod access;
 pub(crate) mod approvals;
+pub(crate) mod audience;
 pub(crate) mod cap;
 pub(crate) mod permissions;
 pub(crate) mod pins;

@@ -27,6 +27,7 @@ pub(crate) mod forget;
 mod handles;
 mod handoff;
 mod health;
+mod hidden_matches;
 mod history;
 mod hits;
 mod lines;
@@ -136,6 +137,7 @@ macro_rules! calls {
                             .record(spent.as_secs_f64());
                         let mut response = Response::new(result?);
                         crate::guards::redaction::report(response.get_mut(), masked);
+                        waggle_proto::masked::put(response.metadata_mut(), masked);
                         if let Some(handle) = shard.and_then(|shard| self.engine.shards.get(shard)) {
                             rests_on::put(response.metadata_mut(), handle.answered_index());
                         }

@@ -83,6 +83,7 @@ fn message(role: u32, text: &str, id: &str) -> HandoffMessage {
         timestamp: None,
         utc_offset_minutes: 0,
         message_id: id.to_owned(),
+        is_left_out: false,
     }
 }
 

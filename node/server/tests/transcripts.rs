@@ -164,11 +164,13 @@ async fn turns_age_in_two_phases_and_only_under_a_policy() {
     node.put(&"Small talk. ".repeat(100), Vec::new()).await.unwrap();
     node.wait_days(365);
     assert_eq!(node.sweep().await, (0, 0));
-    let preview = node.policy("[transcripts]", true).await.unwrap();
+    let ageing = "[transcripts]\ndefault_ttl_secs = 2592000";
+    let without_period = node.policy("[transcripts]", true).await.unwrap();
+    assert_eq!(without_period.due.unwrap_or_default().archived, 0);
+    let preview = node.policy(ageing, true).await.unwrap();
     assert_eq!(preview.due.unwrap().archived, 1);
     assert_eq!(node.sweep().await, (0, 0), "a dry run installs nothing");
-
-    node.policy("[transcripts]", false).await.unwrap();
+    node.policy(ageing, false).await.unwrap();
     assert!(node.policy("[transcripts]\nttl = 1", false).await.is_err());
     assert_eq!(node.sweep().await, (1, 0));
     node.wait_days(6);
@@ -183,7 +185,7 @@ async fn turns_age_in_two_phases_and_only_under_a_policy() {
     node.policy("", false).await.unwrap();
     node.wait_days(8);
     assert_eq!(node.sweep().await, (0, 0));
-    node.policy("[transcripts]", false).await.unwrap();
+    node.policy(ageing, false).await.unwrap();
     assert_eq!(node.sweep().await, (0, 1));
     let stats = node.manage(Action::Stats(Stats::default())).await.unwrap();
     assert!(stats.stats.unwrap().namespaces.is_empty() && node.list().await.is_empty());

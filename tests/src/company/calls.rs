@@ -35,7 +35,7 @@ const LINKS: InHistories =
 const MODEL: InHistories = Exempt("Only a curator calls it, which needs a language model.");
 const APPROVALS: InHistories = Exempt("The model has no writes that wait.");
 const END_USERS: InHistories = Exempt("The model has no end users.");
-const ARCHIVE: InHistories = Exempt("It is a program's verbatim archive of turns, which hides nothing.");
+const ARCHIVE: InHistories = Exempt("It manages a program's archive of turns, whose text the list of turns returns.");
 const OTHER_WRITE: InHistories =
     Exempt("It proposes the commands of an operation, for more items or from another input.");
 const OTHER_FORM: InHistories = Exempt("It gives what a search, list or export gives, in another form.");
@@ -133,7 +133,8 @@ pub(super) const CALLS: &[(&str, &str, &str, Effect, InHistories)] = &[
     ("POST /api/transcripts", "", r#"{"project": "$PROJECT", "text": "Bands rise", "links": [{"memory_id": "$NODE"}]}"#, Changes, ARCHIVE),
     ("POST /api/transcripts/batch", "", r#"{"project": "$PROJECT", "turns": [{"text": "Bands rise"}]}"#, Changes, ARCHIVE),
     ("POST /api/transcripts/handoff", "", r#"{"project": "$PROJECT", "session_id": "$SESSION", "messages": [{"role": "user", "content": "Bands rise"}]}"#, Changes, Step("talk")),
-    ("GET /api/transcripts/stats", "", "{}", Reads, NO_TEXT),
+    ("POST /api/transcripts/matches", "", r#"{"policy": "[redaction]\nflag = [\"credentials\"]", "transcript_ids": ["$TURN"]}"#, Reads, NO_TEXT),
+("GET /api/transcripts/stats", "", "{}", Reads, NO_TEXT),
     ("POST /api/transcripts/sweep", "", r#"{"dry_run": true}"#, Reads, ARCHIVE),
     ("DELETE /api/transcripts/{transcript_id}", "", "{}", Changes, ARCHIVE),
     ("GET /api/trash", "?project=$PROJECT&with_texts=true", "{}", ShowsAdministrator, Reader("trash")),

@@ -173,12 +173,8 @@ impl Company {
             let names_id = ids
                 .filter(|id| !may_name && !sent.contains(*id))
                 .any(|id| response.contains(id));
-            let is_too_new = outsider
-                .unknown_arguments
-                .iter()
-                .any(|name| response.contains(&format!("unknown field '{name}'")));
             // A call that is refused for its form shows nothing.
-            let is_malformed = (response.contains("unknown field") && !is_too_new) || response.contains("is required");
+            let is_malformed = response.contains("unknown field") || response.contains("is required");
             if response.contains(MARK) || names_id || is_malformed || status == 401 || status == 500 {
                 leaks.push(format!("{sent}: {status} {response}"));
             }

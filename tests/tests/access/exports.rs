@@ -9,7 +9,8 @@ async fn a_signed_export_keeps_its_authors_only_in_its_own_tenant() -> Result<()
     let world = World::start()?;
     let scopes = ["graph:read", "graph:write"];
     let author_key = world.new_tenant("source", &scopes).await?;
-    let memory = json!({"label": "Ledger", "content": "The ledger runs on PostgreSQL", "node_type": "fact"});
+    let memory =
+        json!({"label": "Ledger", "content": "The ledger runs on PostgreSQL", "node_type": "fact", "project": "books"});
     world.client(&author_key)?.call("store_node", memory).await?.ok()?;
     let original = records(&world.export(&author_key, "").await?.1)?;
     let author = &original["nodes"][0]["author"];

@@ -186,8 +186,13 @@ async fn no_operation_shows_or_changes_another_namespace() -> Result<()> {
     ensure!(setup.state().await? == before, "a restricted caller changed the graph");
 
     for credential in [&key, &setup.token] {
+        // What the sweep has stored without a project is personal.
+        let personal = setup
+            .post(credential, "/api/tools/get_stats", json!({"project": ".personal"}))
+            .await?;
         let stats = setup.post(credential, "/api/tools/get_stats", json!({})).await?;
-        let counts = ["total_nodes", "total_edges", "open_conflicts", "total_turns"].map(|name| stats[name].as_u64());
+        let shared = |name: &str| Some(stats[name].as_u64()? - personal[name].as_u64().unwrap_or(0));
+        let counts = ["total_nodes", "total_edges", "open_conflicts", "total_turns"].map(shared);
         assert_eq!(counts, [2, 1, 1, 0].map(Some), "{stats}");
         let export = setup.get(credential, "/api/graph/export?format=json").await?;
         ensure!(export.contains("otter") && !export.contains(MARKER), "{export}");

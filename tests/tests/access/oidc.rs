@@ -184,7 +184,8 @@ async fn a_client_finds_the_provider_and_acts_as_its_user() -> Result<()> {
     }});
     ensure!(setup.document("/api/auth/config").await? == expected);
 
-    let memory = json!({"label": "Ledger", "content": "The ledger runs on PostgreSQL", "node_type": "fact"});
+    let memory =
+        json!({"label": "Ledger", "content": "The ledger runs on PostgreSQL", "node_type": "fact", "project": "books"});
     let ada = setup.client("/mcp", &setup.token(json!({"aud": ["account", RESOURCE]}))?)?;
     let stored = ada.call("store_node", memory.clone()).await?.ok()?;
     ensure!(

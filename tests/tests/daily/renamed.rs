@@ -18,22 +18,11 @@ fn masking(projects: &[&str]) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rename_or_a_policy_that_would_leave_a_rule_without_effect_is_refused() -> Result<()> {
+async fn a_rule_for_the_new_name_masks() -> Result<()> {
     let office = Office::start().await?;
     office.ana.store("support", "Tickets close after a week").await?;
     office.operator.call(POLICY, masking(&["care"])).await?;
-    let (code, _, errors) = office.command.attempt("project rename support care", "").await?;
-    assert!(code != Some(0), "{errors}");
-
-    office.operator.call(POLICY, masking(&[])).await?;
     office.command.run("project rename support care").await?;
-    let (status, refusal) = office.operator.send(POLICY, &masking(&["care"])).await?;
-    assert!(
-        status == 400 && refusal.contains("redaction.namespaces"),
-        "{status} {refusal}"
-    );
-
-    office.operator.call(POLICY, masking(&["care", "support"])).await?;
     office
         .ben
         .store("care", "The escalation goes to lead@shop.example")
@@ -68,7 +57,7 @@ async fn a_quota_and_a_key_work_under_the_new_name() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_exclusion_holds_under_the_new_name_and_a_missed_one_is_reported() -> Result<()> {
+async fn an_exclusion_holds_under_each_name_until_the_project_is_shared() -> Result<()> {
     let office = Office::start().await?;
     let other = Dev::start(&office.folder.path().join("other"))?;
     let (a, b) = (Site::of(&office.dev.ready)?, Site::of(&other.ready)?);
@@ -77,32 +66,32 @@ async fn an_exclusion_holds_under_the_new_name_and_a_missed_one_is_reported() ->
     office.command.run("project rename sales teams/sales").await?;
     a.join(&b, None).await?;
     b.run("share a * --tenant-id dev").await?;
-    // `care` and `care/*` stand for one rule under the stored name, which must outlast either of them.
     for command in [
         "share b care/* --direction none",
         "share b care --direction none",
         "unshare b care",
+        "unshare b teams/*",
         "share b *",
     ] {
         a.run(&format!("{command} --tenant-id dev")).await?;
     }
+    office.ana.store("sales", "Discounts end in May").await?;
     office.ana.store("acme/api", "The API has a sandbox").await?;
     a.delivered_to("b").await?;
     b.holds("sandbox", true).await?;
     b.holds("Tickets close", false).await?;
 
-    let shared = a.run("share b teams/* --direction none --tenant-id dev").await?;
-    assert!(shared["warnings"].to_string().contains("its name 'sales'"), "{shared}");
-    let lifted = a.run("unshare b care/* --tenant-id dev").await?;
-    a.delivered_to("b").await?;
+    b.holds("Discounts", false).await?;
+
+    a.run("share b care --tenant-id dev").await?;
     b.holds("Tickets close", true).await?;
-    assert!(lifted["warnings"].to_string().contains("support"), "{lifted}");
+    b.holds("Discounts", false).await?;
     other.stop()?;
     office.dev.stop()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_invitation_that_would_pass_over_an_exclusion_is_refused() -> Result<()> {
+async fn an_invitation_passes_over_no_exclusion() -> Result<()> {
     let office = Office::start().await?;
     let other = Dev::start(&office.folder.path().join("other"))?;
     let (a, b) = (Site::of(&office.dev.ready)?, Site::of(&other.ready)?);
@@ -110,11 +99,18 @@ async fn an_invitation_that_would_pass_over_an_exclusion_is_refused() -> Result<
     office.command.run("project rename sales teams/sales").await?;
     a.join(&b, None).await?;
     a.run("share b teams/* --direction none --tenant-id dev").await?;
-    let refused = a.run("invite b --team --tenant-id dev").await;
-    assert!(format!("{refused:?}").contains("its name 'sales'"), "{refused:?}");
-
-    a.run("share b sales --direction none --tenant-id dev").await?;
+    office.ana.store("support", "Tickets close after a week").await?;
+    b.run("share a * --tenant-id dev").await?;
     a.run("invite b --team --tenant-id dev").await?;
+    let rules = a.feed("b").await?["rules"].take();
+    let sent = |name: &str| {
+        rules
+            .as_array()
+            .into_iter()
+            .flatten()
+            .any(|rule| rule["pattern"] == name && rule["send"] == true)
+    };
+    assert!(sent("support") && !sent("sales") && !sent("teams/sales"), "{rules}");
     other.stop()?;
     office.dev.stop()
 }

@@ -113,6 +113,13 @@ async fn the_first_import_after_an_export_holds_a_renamed_page_in_any_request() 
         .await?;
     let key = json!({"tenant_id": "copy", "scopes": ALL});
     office.ben = office.operator.issue("Ben", key).await?;
+    office
+        .ben
+        .call(
+            "PUT /api/admin/team/repositories",
+            json!({"repositories": ["handbook"]}),
+        )
+        .await?;
     let (code, _, errors) = attempt(office.waggle(&office.ben, "import all.json")?).await?;
     assert_eq!(code, 0, "{errors}");
 

@@ -443,7 +443,7 @@ async fn only_a_pinned_key_gets_in_and_it_learns_nothing_unshared() -> Result<()
             Response {
                 error: "not_shared".into(),
                 not_receiving: true,
-                format: 9,
+                format: 10,
                 ..Response::default()
             }
         );

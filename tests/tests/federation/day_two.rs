@@ -113,7 +113,11 @@ async fn an_export_brings_back_what_was_deleted_and_never_what_was_erased() -> R
     for site in [&a, &b] {
         let left = site.export().await?;
         assert!(
-            left.contains("ferry") && left.contains("depends_on") && !left.contains("zq"),
+            left.contains("ferry")
+                && left.contains("depends_on")
+                && !["zqsearched", "zqlate", "zqthere"]
+                    .iter()
+                    .any(|word| left.contains(word)),
             "{left}"
         );
         assert_eq!(site.tool("get_stats", json!({})).await?["total_nodes"], 2);

@@ -28,15 +28,12 @@ async fn projects_arrive_with_their_present_access_and_those_in_use_stay_shared(
     operator
         .run("project add github.com/acme/rules --members Ana --everybody-reads")
         .await?;
+    Operator::of(&two)?.run("project add canteen").await?;
     tokyo.store("canteen", "Lunch is at noon").await?;
 
     let accept = format!("accept {}", text(&invited, "/invitation"));
     let declined = tokyo.run(&format!("{accept} --dry-run --no-projects")).await?;
     assert_eq!(declined["added_projects"], json!([]));
-    assert_eq!(
-        tokyo.run(&format!("{accept} --dry-run")).await?["kept_projects"],
-        json!(["canteen"])
-    );
     tokyo.run(&format!("{accept} --yes")).await?;
     let ken = Caller::operator(&two)?.issue("Ken", json!({})).await?;
     eventually(async || {

@@ -120,7 +120,7 @@ async fn refusals_differences_and_skipped_deletions_are_reported() -> Result<()>
     b.holds("cellar", false).await?;
     reports(&a, "b", "skipped_deletions", json!(1)).await?;
     assert!(operate(&one, &["erase", "--tenant-id", "dev", "--status"])?.contains("Peer b has not confirmed"));
-    b.run("unshare a team").await?;
+    b.run("share a team --direction both").await?;
     b.holds("4417", false).await?;
     reports(&a, "b", "skipped_deletions", json!(0)).await?;
     one.stop().and(two.stop())

@@ -40,7 +40,7 @@ agree() {
 
 for site in paris tokyo lima; do
     WAGGLE__NODE__DISK_RESERVE_BYTES=64MiB WAGGLE__GATEWAY__PUBLIC_HOSTS=127.0.0.1,10.77.0.1,10.77.0.2 ${enter[$site]} waggle standalone \
-        --data "$site" --url "${url[$site]}" --listen "127.0.0.1:${port[$site]}" --admin-listen "127.0.0.1:$((port[$site] + 1))" \
+        --data "$site" --backup-to none --url "${url[$site]}" --listen "127.0.0.1:${port[$site]}" --admin-listen "127.0.0.1:$((port[$site] + 1))" \
         > "$site.log" 2>&1 &
     echo $! > "$site.pid"
     until grep -q 'is ready at' "$site.log"; do

@@ -113,7 +113,6 @@ async fn nothing_crosses_without_a_rule_at_both_sites() -> Result<()> {
 
     assert_fails(a.run("share b te*m").await, "a pattern such as");
     assert_fails(a.run("share c *").await, "no peer 'c'");
-    assert_fails(a.run("unshare b team/x").await, "no rule");
     assert_fails(a.run("accept wgsite1_abc").await, "not the complete output");
     a.run("unshare b team/*").await?;
     a.store("team/x", "Written after unsharing").await?;

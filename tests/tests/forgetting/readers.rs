@@ -144,7 +144,7 @@ async fn a_deleted_statement_is_hidden_here_and_at_a_peer_until_it_is_restored()
             eventually(async || case.assert_hidden(&office.ben, "a site").await).await?;
         }
         let export = here.ben.get("/api/graph/export?format=json").await?;
-        assert!(export.to_string().contains(case.statement));
+        assert!(!export.to_string().contains(case.statement));
 
         deleter.call("POST /api/trash/restore", json!({"id": id})).await?;
         for office in [&here, &there] {

@@ -26,8 +26,6 @@ pub(crate) enum Exclusion {
     UndoInAnotherProject,
     /// A note is stored without a chat, just after one in which its writer said nearly the same. That chat counts as its source.
     TwinBesideChat,
-    /// Two projects that were joined are cleared with one call.
-    JoinedProjectCleared,
 }
 
 /// Ends the step as one that does not apply, if it would meet the fault.

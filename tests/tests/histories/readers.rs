@@ -28,7 +28,7 @@ const fn view(forms: &'static [Form], shows: &'static [Fate], lists: &'static [F
     View { forms, shows, lists }
 }
 
-/// The first two are the cheapest. An export and the trash are the ways to undo a deletion, so they keep hidden words.
+/// The first two are the cheapest. 
 #[rustfmt::skip]
 pub(crate) static READERS: &[Reader] = &[
     reader("notes", view(MEMORIES, &[], MEMORIES), notes),
@@ -42,8 +42,8 @@ pub(crate) static READERS: &[Reader] = &[
     reader("replay", view(ALL_FORMS, HISTORY, &[]), replay),
     reader("research", view(ALL_FORMS, HISTORY, &[]), research),
     reader("bundle", view(ALL_FORMS, HISTORY, &[]), bundle),
-    reader("export", view(ALL_FORMS, &[Fate::Reworded, Fate::Ended, Fate::Hidden], ALL_FORMS), export),
-    reader("trash", view(ALL_FORMS, &[Fate::Reworded, Fate::Ended, Fate::Hidden, Fate::Deleted, Fate::Cleared], &[]), trash),
+    reader("export", view(ALL_FORMS, HISTORY, ALL_FORMS), export),
+    reader("trash", view(ALL_FORMS, &[Fate::Reworded, Fate::Ended, Fate::Deleted, Fate::Cleared], &[]), trash),
 ];
 
 /// A refusal is read like any other reply, because it may tell something too.
@@ -78,8 +78,7 @@ fn notes(history: &History, who: Who) -> Result<String> {
 }
 
 fn turns(history: &History, who: Who) -> Result<String> {
-    let studio = history.callers[who].with_header("waggle-viewer", "studio");
-    Ok(json!(history.list(&studio, "transcripts", "")?).to_string())
+    Ok(json!(history.list(&history.callers[who], "transcripts", "")?).to_string())
 }
 
 /// One search ranks and cuts, so a note that it lacks is searched for alone.
@@ -161,11 +160,31 @@ fn nearest(history: &History, who: Who) -> Result<String> {
     Ok(all)
 }
 
-/// Asks for the notes that were handled last, whoever may read them.
+/// Asks at every endpoint for the last turns, and for the notes that were handled last, whoever may read them.
 fn replay(history: &History, who: Who) -> Result<String> {
     let mut all = String::new();
+    let turns = history.list(&history.callers[who], "transcripts", "")?;
+    for turn in turns.iter().rev().take(4) {
+        let whole = json!({"memory_id": turn["transcript_id"], "full": true});
+        all += &or_refusal(
+            history
+                .servers
+                .send(&history.callers[who], "POST /api/memory_replay", &whole),
+        )?;
+    }
     for id in history.handled.iter().rev().take(4) {
         all += &or_refusal(history.agent(who, "memory_replay", json!({"memory_id": id})))?;
+        let whole = json!({"memory_id": id, "full": true, "around": 2});
+        all += &or_refusal(
+            history
+                .servers
+                .tool(&history.callers[who], "/mcp", "memory_replay", &whole),
+        )?;
+        all += &or_refusal(
+            history
+                .servers
+                .send(&history.callers[who], "POST /api/memory_replay", &whole),
+        )?;
         all += &tool(history, who, "get_node_history", json!({"node_id": id}))?;
     }
     Ok(all)

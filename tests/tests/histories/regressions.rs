@@ -14,6 +14,17 @@ fn holds(sites: usize, history: &str) -> Result<()> {
 
 #[test]
 #[rustfmt::skip]
+fn a_clear_takes_both_halves_of_a_joined_project() -> Result<()> {
+    holds(1, "
+        1 store by=Ana in=shop fact shared
+        2 store by=Ana in=depot fact shared
+        3 join_projects
+        4 clear_project in=shop
+    ")
+}
+
+#[test]
+#[rustfmt::skip]
 fn a_bundle_does_not_quote_a_deleted_decision() -> Result<()> {
     holds(1, "
         1 decide by=Ana in=shop

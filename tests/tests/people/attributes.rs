@@ -166,7 +166,9 @@ async fn redaction_and_erasure_reach_the_texts_of_attributes() -> Result<()> {
 async fn a_rule_for_all_repositories_reaches_no_end_user() -> Result<()> {
     let team = Team::start().await?;
     team.lead.store(".all", "rule", RULE).await?;
-    team.lead.store("", "fact", "The kiln is open to visitors").await?;
+    team.lead
+        .store("shop/users", "fact", "The kiln is open to visitors")
+        .await?;
     let read = async |project: &str| {
         let query = json!({"project": project, "query": "When is the kiln open, and how long does it cool?"});
         anyhow::Ok(team.lead.call("POST /api/context", query).await?.to_string())

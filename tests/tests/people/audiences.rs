@@ -41,8 +41,9 @@ const OTHER_WRITES: &str = "canonicalize_node clear_all clear_project clear_sess
     update_node split_alias update_edge delete_edge upload convert_file sweep_transcripts delete_transcript undo_curation \
     decide_approval restore_trash empty_trash erase_conversation claim_key add_person update_person remove_person delete_user \
     erase_user change_scope remove_pages";
-/// A coding agent reads these, unless a service's key calls them.
-const BRIEFINGS: [&str; 4] = ["get_page", "recall_for_prompt", "show_recalled", "prime_context"];
+/// These read end users without naming them.
+const COVER_END_USERS: &str = "export_context_bundle export_graph_backup export_graph_html export_markdown_vault download_export \
+    list_uncurated read_uncurated";
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Who {
@@ -59,11 +60,12 @@ struct Place(&'static str, &'static str, &'static str, &'static [Who], &'static 
 const STAFF: &[Who] = &[Who::Author, Who::Colleague, Who::Application];
 const WRITERS: &[Who] = &[Who::Author, Who::Application];
 #[rustfmt::skip]
-const PLACES: [Place; 5] = [
+const PLACES: [Place; 6] = [
     Place(".personal", "author", "diaries", &[Who::Author], &[Who::Author]),
     Place(REPOSITORY, "repository", "winches", WRITERS, STAFF),
     Place(".all", "team", "payslips", WRITERS, STAFF),
-    Place("", "end_users", "holidays", WRITERS, &[Who::Author, Who::Colleague, Who::Application, Who::Customer, Who::OtherCustomer]),
+    Place("", "team", "margins", &[Who::Application], STAFF),
+    Place("shop/users", "end_users", "holidays", WRITERS, &[Who::Author, Who::Colleague, Who::Application, Who::Customer, Who::OtherCustomer]),
     Place(CUSTOMER, "end_users", "allergies", &[Who::Author, Who::Application, Who::Customer], &[Who::Author, Who::Colleague, Who::Application, Who::Customer]),
 ];
 
@@ -236,10 +238,9 @@ async fn every_write_reaches_its_audience_and_nobody_else() -> Result<()> {
                 let secret = format!("secret{word}{}x", stored.len() + faults.len());
                 let (is_stored, reply) = write(&world, [member, &elsewhere], way, place, &secret).await?;
                 let is_told = match way {
-                    ("curate", _) => true,
-                    (name, _) if name.starts_with("import") => {
-                        reply.contains("reaches_end_users") == project.is_empty()
-                    }
+                    (name, _) if name == "curate" || name.starts_with("import") => true,
+                    // Turns reach no end user, so only a note's reply names them.
+                    (name, _) if *project == "shop/users" && name != "store_node" => true,
                     (_, "/mcp/agent" | DEFAULT_PROJECT) => {
                         reply.contains(project.trim_start_matches(".all")) && reply.contains("It ")
                     }
@@ -259,7 +260,7 @@ async fn every_write_reaches_its_audience_and_nobody_else() -> Result<()> {
     for (from, to) in [
         (&PLACES[0], &PLACES[2]),
         (&PLACES[1], &PLACES[2]),
-        (&PLACES[4], &PLACES[4]),
+        (&PLACES[5], &PLACES[5]),
     ] {
         let author = &members[0].1;
         let secret = format!("secret{}{}x", to.2, stored.len());
@@ -281,7 +282,7 @@ async fn every_write_reaches_its_audience_and_nobody_else() -> Result<()> {
         let all = member.export().await?;
         for (Place(project, .., readers), secret) in &stored {
             // An end user's export has only their own project.
-            if all.contains(secret) != (readers.contains(who) && (STAFF.contains(who) || !project.is_empty())) {
+            if all.contains(secret) != (readers.contains(who) && (STAFF.contains(who) || *project == CUSTOMER)) {
                 faults.push(format!("{who:?} and {secret} in an export"));
             }
         }
@@ -293,10 +294,11 @@ async fn every_write_reaches_its_audience_and_nobody_else() -> Result<()> {
                 let [rest, agent] = read(&world, member, *route, word).await?;
                 told = [told[0].clone() + &rest, told[1].clone() + &agent];
             }
-            let is_briefing = BRIEFINGS.contains(name) && *who != Who::Application;
+            let covers_end_users = COVER_END_USERS.split(' ').any(|one| one == *name);
             for Place(project, _, word, _, readers) in &PLACES {
-                for (told, is_coding) in told.iter().zip([is_briefing, true]) {
-                    let may = readers.contains(who) && !(is_coding && *project == CUSTOMER && *who != Who::Customer);
+                for (told, is_coding) in told.iter().zip([false, true]) {
+                    let may =
+                        readers.contains(who) && (*project != CUSTOMER || *who == Who::Customer || covers_end_users);
                     match (told.contains(&format!("secret{word}")), may) {
                         (true, true) => drop(shown.insert((*name, is_coding, *word))),
                         (true, false) => faults.push(format!("{who:?} reads {word} by {name}, coding: {is_coding}")),

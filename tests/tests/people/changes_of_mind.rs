@@ -234,7 +234,7 @@ async fn an_edited_memory_stays_hidden_when_another_of_its_message_is_deleted() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_imported_deletion_holds_for_its_own_turn_until_the_memory_returns() -> Result<()> {
+async fn an_imported_deletion_holds_only_for_its_own_turn() -> Result<()> {
     const DELETED: &str = "We decided to fire the kiln on Sundays.";
     let team = Team::start().await?;
     let lead = &team.lead;
@@ -265,8 +265,9 @@ async fn an_imported_deletion_holds_for_its_own_turn_until_the_memory_returns() 
     say("to", &format!("{DELETED} I prefer cobalt glazes. Who has the key?")).await?;
     lead.delete(&lead.find("to", "cobalt").await?).await?;
     assert_eq!(turns_after_an_import().await?, 1);
+    // The copy never had the words, and an import changes no stored turn.
     lead.untrash(&deleted).await?;
-    assert_eq!(turns_after_an_import().await?, 2);
+    assert_eq!(turns_after_an_import().await?, 1);
     Ok(())
 }
 

@@ -17,8 +17,8 @@ async fn one_command_connects_and_says_what_this_credential_shares() -> Result<(
         .issue(json!({"name": "CI", "scopes": GRAPH, "service": true}))
         .await?;
     for (member, promise) in [
-        (operator.hire("Ana", &GRAPH).await?, "are personal"),
-        (service, "are shared too"),
+        (operator.hire("Ana", &GRAPH).await?, "is personal"),
+        (service, "is not recorded"),
     ] {
         let home = folder.path().join(promise);
         std::fs::create_dir_all(home.join(".claude"))?;

@@ -30,7 +30,7 @@ async fn one_call_each_lists_exports_deletes_and_erases_a_user() -> Result<()> {
     );
     let (anabel, shared) = (
         admin.for_user("shop/users/anabel"),
-        admin.store("", "fact", "Returns are free").await?,
+        admin.store("shop/users", "fact", "Returns are free").await?,
     );
     let hers = anabel.export().await?;
     assert!(

@@ -61,7 +61,7 @@ async fn a_project_is_served_whole_without_loading_the_others() -> Result<()> {
     let dev = Dev::start(&folder.path().join("data"))?;
     let ana = Member::operator(&dev)?.hire("Ana", &GRAPH).await?;
     let ferry = ana.store("shop", "fact", "The ferry leaves at dawn").await?;
-    ana.store("", "fact", "Ferry tickets are refunded").await?;
+    ana.store(".all", "fact", "Ferry tickets are refunded").await?;
     ana.store("docs", "fact", "The ferry chapter is missing").await?;
     ana.store(".personal", "preference", "I prefer short answers").await?;
     ana.say("docs", "I always prefer tabs over spaces in my editor.")
@@ -102,7 +102,7 @@ async fn a_project_is_served_whole_without_loading_the_others() -> Result<()> {
     );
     assert!(ana.briefings("shop").await?[0].contains("metric units"));
 
-    ana.store("", "fact", "Ferry captains wear hats").await?;
+    ana.store(".all", "fact", "Ferry captains wear hats").await?;
     ana.tool("delete_node", json!({"node_id": ferry["id"]})).await?;
     assert_eq!(
         finds(["hats", "dusk", "bicycles", "chapter"]).await?,

@@ -25,7 +25,7 @@ async fn the_teams_lines_cross_alone_with_the_names_of_their_writers() -> Result
     let tokyo = Team::start().await?;
     let inviter = Site::of(&paris.dev.ready)?;
     let guest = Site::of(&tokyo.dev.ready)?;
-    let note = paris.stayer.store("", "fact", "The shop opens at nine").await?;
+    let note = paris.stayer.store("shop", "fact", "The shop opens at nine").await?;
     paris.leaver.store(".all", "rule", "Never mention the merger").await?;
     inviter.run("invite tokyo --as paris --share * --turns").await?;
     let invited = inviter.run("invite tokyo --as paris --share .all").await?;
@@ -42,13 +42,8 @@ async fn the_teams_lines_cross_alone_with_the_names_of_their_writers() -> Result
     tokyo.lead.assert_has(&[], &["nine"]).await?;
 
     // A note that becomes the team's crosses then.
-    paris
-        .lead
-        .call(
-            &format!("DELETE /api/admin/team/end-user-notes/{}", text(&note, "/id")),
-            json!({}),
-        )
-        .await?;
+    let route = format!("POST /api/graph/nodes/{}/scope", text(&note, "/id"));
+    paris.stayer.call(&route, json!({"project": ".all"})).await?;
     guest.holds("nine", true).await?;
     tokyo.stayer.learns_name(&paris.stayer, Some("Stayer at paris")).await?;
     let told = tokyo

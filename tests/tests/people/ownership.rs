@@ -253,6 +253,7 @@ async fn authors_and_applications_erase_only_their_own() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_scan_and_later_rules_cover_the_trash() -> Result<()> {
     let team = Team::start().await?;
+    team.policy("redaction.mask = []").await?;
     let token = format!("ghp_{}", "a1B2c3D4e5F6g7H8i9J0k1L2m3N4o5P6q7R8");
     let stored = team
         .stayer

@@ -2,40 +2,32 @@
 
 use anyhow::Result;
 use serde_json::{Value, json};
+use waggle_tests::server::Dev;
 use waggle_tests::world::World;
 
 use super::team::Team;
 use super::{ALL, GRAPH, Member, text};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn private_text_is_removed_where_a_model_writes_and_reported_where_a_program_does() -> Result<()> {
+async fn private_text_is_removed_at_every_endpoint() -> Result<()> {
     let world = World::start()?;
     let operator = Member::operator(&world.dev)?;
     let ana = operator.hire("Ana", &GRAPH).await?;
     let program = operator.issue(json!({"name": "bot", "service": true})).await?;
     let ways = [
-        (&ana, "/mcp", true),
-        (&ana, "/mcp/core", true),
-        (&ana, "/mcp/agent", true),
-        (&program, "/mcp/agent", true),
-        (&program, "/mcp", false),
-        (&ana, "POST /api/graph/nodes", false),
+        (&ana, "/mcp"),
+        (&ana, "/mcp/core"),
+        (&ana, "/mcp/agent"),
+        (&program, "/mcp/agent"),
+        (&program, "/mcp"),
+        (&ana, "POST /api/graph/nodes"),
     ];
-    for (number, (member, route, is_removed)) in ways.into_iter().enumerate() {
+    for (number, (member, route)) in ways.into_iter().enumerate() {
         let content = format!("The safe is in the cabin <private>code{number}x</private>");
         let note = json!({"label": "Safe", "content": content, "node_type": "fact", "project": format!("p{number}")});
         let (is_stored, reply) = member.at(&world, "store_node", route, &note).await?;
-        let warning = if is_removed {
-            "was left out"
-        } else {
-            "private_text_kept"
-        };
-        assert!(is_stored && reply.contains(warning), "{route}: {reply}");
-        assert_eq!(
-            ana.export().await?.contains(&format!("code{number}x")),
-            !is_removed,
-            "{route}"
-        );
+        assert!(is_stored && reply.contains("was left out"), "{route}: {reply}");
+        assert!(!ana.export().await?.contains(&format!("code{number}x")), "{route}");
     }
     let exchange =
         json!({"user_message": "<private>Victor</private> wants tabs", "assistant_response": "I will tell Victor."});
@@ -52,9 +44,6 @@ async fn private_text_is_removed_where_a_model_writes_and_reported_where_a_progr
         let (is_stored, reply) = ana.at(&world, "store_node", "/mcp", &note).await?;
         assert_eq!((is_stored, reply.contains(content)), (is_kept, is_kept), "{reply}");
     }
-    let (_, file) = ana.send("GET /api/graph/export", &"").await?;
-    let (_, report) = world.import(&ana.key, "dry_run=true", file).await?;
-    assert!(report["warnings"].to_string().contains("private_text_kept"), "{report}");
     world.stop()
 }
 
@@ -75,8 +64,16 @@ async fn a_placeholder_is_an_absent_argument_and_a_broken_call_is_refused() -> R
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_administrator_keeps_a_note_from_end_users() -> Result<()> {
-    let team = Team::start().await?;
+async fn an_administrator_keeps_an_earlier_note_from_end_users() -> Result<()> {
+    // Format 5 has no audiences, so its note without a project is like one of an earlier release.
+    let folder = tempfile::tempdir()?;
+    let dev = Dev::start_in(&folder.path().join("data"), &[], &[("WAGGLE_TEST_FORMAT_MAX", "5")])?;
+    let service = Member::operator(&dev)?
+        .issue(json!({"name": "job", "service": true}))
+        .await?;
+    let note = service.store("", "rule", "Never deploy on Fridays").await?;
+    dev.stop()?;
+    let team = Team::start_in(folder, "").await?;
     let customer = team.lead.for_user("shop/users/alice");
     let listed = async || anyhow::Ok(team.lead.get("/api/admin/team/end-user-notes").await?["notes"].take());
     let found = async || {
@@ -87,7 +84,6 @@ async fn an_administrator_keeps_a_note_from_end_users() -> Result<()> {
                 .to_string(),
         )
     };
-    let note = team.stayer.store("", "rule", "Never deploy on Fridays").await?;
     team.stayer.store(".all", "rule", "Review every migration").await?;
     assert_eq!(listed().await?, json!([]), "nobody reads it yet");
 

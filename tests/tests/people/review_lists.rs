@@ -119,7 +119,7 @@ async fn removing_a_person_lists_a_copy_without_a_project_but_not_their_own() ->
         team.leaver.store(project, "rule", "Rinse the kayak after use").await?;
     }
     team.leaver.store("p", "rule", "Coil every rope clockwise").await?;
-    let copy = team.stayer.store("", "rule", "Coil every rope clockwise").await?;
+    let copy = team.stayer.store(".all", "rule", "Coil every rope clockwise").await?;
     let removal = format!("person remove {} --erase", team.leaver.id());
     let report = Operator::of(&team.dev)?.run(&removal).await?;
     assert_eq!(report["erasure"]["review"], json!([copy["id"]]), "{report}");

@@ -22,7 +22,7 @@ impl Team {
         Self::start_in(tempfile::tempdir()?, "").await
     }
 
-    async fn start_in(folder: tempfile::TempDir, suffix: &str) -> Result<Self> {
+    pub(super) async fn start_in(folder: tempfile::TempDir, suffix: &str) -> Result<Self> {
         let dev = Dev::start(&folder.path().join("data"))?;
         let operator = Member::operator(&dev)?;
         Ok(Self {

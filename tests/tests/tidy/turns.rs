@@ -27,7 +27,8 @@ const EXCEPTIONS: &[(&str, usize, &str)] = &[
     ("rpc/curation.rs", 1, "It recognises an activity."),
     ("rpc/curation/evidence.rs", 3, "It checks a curator's quotes, and refuses a deleted one."),
     ("rpc/curation/read.rs", 2, "`shown` blanks them."),
-    ("rpc/erasure/trash.rs", 1, "The trash shows what was deleted."),
+    ("rpc/erasure/trash.rs", 2, "The list blanks them, and the scan only counts."),
+    ("rpc/hidden_matches.rs", 1, "It only counts matches."),
     ("rpc/forget/arrivals.rs", 1, "It compares with what was deleted."),
     ("rpc/forget/plan.rs", 1, "It finds the spans to hide."),
     ("rpc/forget/rules.rs", 1, "The same."),
@@ -35,8 +36,9 @@ const EXCEPTIONS: &[(&str, usize, &str)] = &[
     ("rpc/handoff/input.rs", 1, "It recognises a message that is sent again."),
     ("rpc/handoff/sequence.rs", 3, "The same."),
     ("rpc/lines.rs", 1, "It reads the branch of an activity."),
-    ("rpc/replay.rs", 1, "A program's replay is verbatim, and any other is blanked."),
-    ("rpc/transfer/list.rs", 2, "A program's list is verbatim, and Studio's is blanked."),
+    ("rpc/replay.rs", 1, "It is blanked at once."),
+    ("rpc/transfer/import/records.rs", 2, "It recognises a turn that is imported again."),
+    ("rpc/transfer/list.rs", 2, "They are blanked at once."),
 ];
 
 #[test]

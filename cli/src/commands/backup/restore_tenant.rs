@@ -171,6 +171,7 @@ pub(super) fn run(mut args: Args) -> Result<()> {
             target.begin(&number, exists)?;
             if !is_rollback {
                 members::restrict(&target, of_backup, is_copy.then_some(&source))?;
+                members::list(&target, rows, format)?;
                 members::name_and_finish(&target, &projects, is_copy.then_some(&source))?;
             }
         }

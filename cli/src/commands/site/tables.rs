@@ -23,7 +23,7 @@ pub(super) fn offer(offer: Offer) -> String {
     let (Some(terms), Some(planned)) = (offer.terms, offer.shared) else {
         return format!("The invitation of {peer} has no terms, so accepting it shares nothing.\n");
     };
-    let listing = listing(offer.added_projects, &offer.kept_projects);
+    let listing = listing(offer.added_projects);
     let counted = if terms.can_be_asked { "now" } else { "when it invited" };
     format!(
         "{peer} invites this site to share the tenant {}. These would be the rules here:\n\n{}\
@@ -42,7 +42,7 @@ pub(super) fn offer(offer: Offer) -> String {
 }
 
 /// What accepting does to the list of projects.
-fn listing(added: Vec<Project>, kept: &[String]) -> String {
+fn listing(added: Vec<Project>) -> String {
     if added.is_empty() {
         return String::new();
     }
@@ -55,18 +55,10 @@ fn listing(added: Vec<Project>, kept: &[String]) -> String {
         vec![project.name, access.to_owned(), project.description]
     };
     let rows = Vec::from_iter(added.into_iter().map(row));
-    let mut text = format!(
+    format!(
         "\nAccepting lists these projects here, unless you pass --no-projects:\n{}What people store outside the listed projects is personal.\n",
         table(&["PROJECT", "ACCESS", "DESCRIPTION"], &rows)
-    );
-    if !kept.is_empty() {
-        let rows = Vec::from_iter(kept.iter().map(|name| vec![name.clone()]));
-        text += &format!(
-            "These are in use here, and are listed too, so that they stay shared within this site:\n{}",
-            table(&["PROJECT"], &rows)
-        );
-    }
-    text
+    )
 }
 
 pub(super) const fn names(are_sent: bool) -> &'static str {

@@ -116,6 +116,11 @@ pub(super) fn load(args: &Args, dir: &DataDir, node: NodeId, acme_file: Option<P
         ),
         ("gateway.downloads", "--downloads", text(&downloads)),
         (
+            "gateway.backup",
+            "--backup-to",
+            Some(args.backup_choice().to_owned()).filter(|choice| choice != "scheduled"),
+        ),
+        (
             "https.certificate_file",
             "--certificate-file",
             text(&args.certificate_file),

@@ -3,7 +3,7 @@
 use std::sync::{LazyLock, mpsc};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use waggle_config::identity::{self, Access};
 use waggle_domain::base::owner::PERSONAL;
 use waggle_domain::base::scope::name_key;
@@ -13,31 +13,26 @@ use super::spool::Spool;
 use super::{Args, warn};
 use crate::connect::hooks::Event;
 use crate::failure::Failure;
-use crate::project::Project;
-use crate::responses::AgentContext;
-use crate::sharing;
+use crate::responses::{AgentContext, Me};
 
 /// The first request to the gateway. All requests of a hook share one timeout.
 static BEGAN: LazyLock<Instant> = LazyLock::new(Instant::now);
 
-/// Goes by the list that the last start of a conversation fetched, so that nothing has to be sent to decide.
-pub(super) fn is_listed(args: &Args, spool: &Spool, project: &Project, event: Event) -> Result<bool> {
+/// The key's owner and the list, as the last start of a conversation fetched them, so that nothing has to be sent to decide.
+pub(super) fn last_known_me(args: &Args, spool: &Spool, event: Event) -> Option<Me> {
     let file = spool.session_file("listed repositories");
     if event == Event::Start || !file.exists() {
-        let (client, (sender, fetched)) = (args.client.public()?, mpsc::sync_channel(1));
+        let (client, (sender, fetched)) = (args.client.public().ok()?, mpsc::sync_channel(1));
         std::thread::spawn(move || drop(sender.send(client.get("/api/me"))));
         let me = fetched
             .recv_timeout((Duration::from_secs(args.timeout_seconds.into()) / 2).saturating_sub(BEGAN.elapsed()));
         if let Some(me) = me.ok().and_then(Result::ok).filter(|me| me["author"].is_string()) {
-            identity::write(&file, me.to_string().as_bytes(), Access::Owner)?;
+            identity::write(&file, me.to_string().as_bytes(), Access::Owner)
+                .unwrap_or_else(|error| warn(&error.into()));
+            return serde_json::from_value(me).ok();
         }
     }
-    let saved = std::fs::read(&file).context("the list of repositories is not known yet, so nothing is recorded")?;
-    Ok(sharing::is_listed(
-        &serde_json::from_slice(&saved)?,
-        &project.name,
-        !project.is_personal || project.is_work_tree,
-    ))
+    serde_json::from_slice(&std::fs::read(&file).ok()?).ok()
 }
 
 /// What a hook asks the gateway for.

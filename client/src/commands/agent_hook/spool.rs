@@ -28,6 +28,8 @@ pub(super) const FALLBACK_PROJECT: &str = "fallback_project";
 pub(super) const FOLDER: &str = "folder_project";
 /// Beside [`FOLDER`], if the folder is a repository's.
 pub(super) const IS_WORK_TREE: &str = "is_work_tree";
+/// Set if the hook could not ask whether the project is listed, and whether the key has personal memory.
+pub(super) const IS_UNCHECKED: &str = "is_unchecked";
 /// The other projects that the conversation has been in. They are sent as a header, which an earlier gateway ignores.
 pub(super) const ENTERED: &str = "entered_projects";
 /// A proxy may refuse a larger request by closing its connection.
@@ -218,7 +220,7 @@ impl Spool {
                     continue;
                 }
                 match send(client, handoff.clone())? {
-                    Sent::Stored => drop(fs::remove_file(&path)),
+                    Sent::Stored | Sent::Dropped => drop(fs::remove_file(&path)),
                     Sent::Rejected(why) => self.reject(&path, &why)?,
                     Sent::Held(why) => {
                         identity::write(&error_file, why.as_bytes(), Access::Owner)?;
@@ -319,6 +321,8 @@ fn conversation_of(handoff: &Map<String, Value>) -> String {
 
 enum Sent {
     Stored,
+    /// It is from an unlisted folder, and the key has no personal memory.
+    Dropped,
     /// It waits for an approval.
     Held(String),
     Rejected(String),
@@ -329,11 +333,20 @@ enum Sent {
 fn send(client: &Client, mut handoff: Map<String, Value>) -> Result<Sent> {
     let fallback = handoff.shift_remove(FALLBACK_PROJECT);
     let is_work_tree = handoff.shift_remove(IS_WORK_TREE).is_some();
-    if let Some(Value::String(folder)) = handoff.shift_remove(FOLDER) {
-        handoff.insert(
-            "project".to_owned(),
-            client.personal_project_or(&folder, is_work_tree)?.into(),
-        );
+    let is_unchecked = handoff.shift_remove(IS_UNCHECKED).is_some();
+    let folder = handoff.shift_remove(FOLDER);
+    let folder = folder.as_ref().and_then(Value::as_str);
+    if is_unchecked || folder.is_some() {
+        let me = client.me()?;
+        let project = folder
+            .or(handoff.get("project").and_then(Value::as_str))
+            .unwrap_or_default();
+        if me.personal_project.is_none() && !crate::sharing::is_listed(&me, project, folder.is_none() || is_work_tree) {
+            return Ok(Sent::Dropped);
+        }
+        if let Some(folder) = folder {
+            handoff.insert("project".to_owned(), me.project_of_folder(folder, is_work_tree)?.into());
+        }
     }
     let entered = handoff.shift_remove(ENTERED).unwrap_or_default();
     let entered = entered.as_array().into_iter().flatten().filter_map(Value::as_str);

@@ -60,6 +60,10 @@ fn users_hooks(client: &str, places: &Places) -> Option<(&'static Hooks, String,
     Some((hooks, text, command))
 }
 
+pub(super) fn are_installed(client: &str, places: &Places) -> bool {
+    users_hooks(client, places).is_some()
+}
+
 /// Whether a client has our hooks, and they run no curator.
 pub(crate) fn lack_curator(client: &str, places: &Places) -> bool {
     users_hooks(client, places).is_some_and(|(_, _, command)| !command.contains(CURATOR_FLAG))

@@ -86,7 +86,7 @@ struct Which {
     #[arg(long, value_name = "DIR", num_args = 0..=1, default_missing_value = ".")]
     rules: Option<PathBuf>,
     /// Include the lifecycle hooks that record and recall without tool calls (claude-code, codex, copilot, cursor, gemini,
-    /// opencode, pi).
+    /// opencode, pi). It implies --bridge.
     /// `disconnect` always removes them.
     #[arg(long)]
     hooks: bool,
@@ -124,14 +124,21 @@ impl Which {
 }
 
 pub fn connect(mut args: Connect) -> Result<()> {
-    match &args.which.take_gateways()[..] {
+    let gateways = args.which.take_gateways();
+    if args.key_in_file && (args.which.hooks || !gateways.is_empty()) {
+        let what = "hooks need the bridge, which keeps restricted and personal text out of what they record";
+        return Err(Failure::new(failure::USAGE, what)
+            .next("leave out --key-in-file")
+            .into());
+    }
+    match &gateways[..] {
         [] if args.curator.curator.is_some() && !args.which.hooks => {
             Err(Failure::new(failure::USAGE, "--curator needs --hooks").into())
         }
         [] => {
             let gateway = args.client.known()?.base;
             args.save_headers(&gateway)?;
-            args.bridge |= !args.key_in_file && Network::load(&gateway).has_headers();
+            args.bridge |= !args.key_in_file && (args.which.hooks || Network::load(&gateway).has_headers());
             run::connect(&args)
         }
         [url] => onboard::run(args, url),
@@ -189,7 +196,20 @@ impl Connect {
 
     fn target(&self) -> Result<Target> {
         check_variable(&self.key_env)?;
-        target(&self.client, &self.key_env, self.way())
+        let mut target = target(&self.client, &self.key_env, self.way())?;
+        let known = self.client.known()?;
+        // The bridge reads the same copy of the variable's key as the hooks.
+        if self.which.hooks
+            && known.key_file.is_none()
+            && crate::client::variable_text(&self.key_env).is_some()
+            && let Some(file) = crate::context::saved_key(&known.base)
+        {
+            target
+                .bridge
+                .arguments
+                .extend(["--key-file".to_owned(), file.display().to_string()]);
+        }
+        Ok(target)
     }
 }
 

@@ -13,22 +13,13 @@ use crate::failure::{self, Failure};
 use crate::output::print_error;
 use crate::responses::Me;
 
-/// Three lines. Only a credential that belongs to one person has personal memory.
+/// Only a credential that belongs to one person has personal memory.
 fn say_what_is_shared(me: &Me) {
     print_error(
         "In a shared repository, your colleagues can read your prompts, your replies to questions, approved plans, the final \
          answers, commands, errors, what the agent says after an error, branches and file names.",
     );
     print_error(&format!("For this key, {}.", crate::sharing::describe(me)));
-    if me.repositories.is_none() {
-        let elsewhere = match me.personal_project {
-            Some(_) => "personal",
-            None => "shared too; `waggle whoami` says why",
-        };
-        print_error(&format!(
-            "Outside a repository, and in one without a remote, conversations are {elsewhere}. Notes that an agent saves with a tool are shared from anywhere."
-        ));
-    }
     print_error(
         "Recording skips text between <private> and </private>, and folders whose .waggle.toml has `enabled = false`.",
     );
@@ -44,7 +35,7 @@ pub(super) fn run(mut args: Connect, url: &str) -> Result<()> {
         .unwrap_or(&endpoint);
     args.save_headers(url)?;
     args.client = args.client.at(url, None);
-    (args.which.all, args.which.hooks, args.bridge) = (args.which.clients.is_empty(), true, !args.key_in_file);
+    (args.which.all, args.which.hooks, args.bridge) = (args.which.clients.is_empty(), true, true);
     let names: Vec<&str> = args.which.clients(&places).iter().map(|client| client.name).collect();
     if args.which.dry_run && args.client.known()?.key_file.is_none() {
         print_error(&format!(

@@ -28,6 +28,8 @@ pub(crate) struct Line {
     /// Where in the file.
     pub(crate) at: Option<Malformed>,
     pub(crate) exit: u8,
+    /// The client has our hooks, and an entry that does not say where they record.
+    pub(crate) lacks_bridge: bool,
 }
 
 impl Line {
@@ -44,6 +46,7 @@ impl Line {
             problem: None,
             at: None,
             exit: 0,
+            lacks_bridge: false,
         }
     }
 

@@ -123,7 +123,10 @@ pub(crate) fn check_all(client: &ClientArgs) -> Result<Vec<Line>> {
         .map(|job| {
             let text = job.read().ok().and_then(|(_, text)| text).unwrap_or_default();
             let written = plan::as_written(job.client, &target, &text);
-            job.check(&written.unwrap_or_else(|| job.endpoint(&target, false)))
+            let lacks_bridge = written.as_ref().is_some_and(|written| written.way != Way::Bridge);
+            let mut line = job.check(&written.unwrap_or_else(|| job.endpoint(&target, false)));
+            line.lacks_bridge = lacks_bridge && hooks::are_installed(job.client.id, &places);
+            line
         })
         .collect())
 }

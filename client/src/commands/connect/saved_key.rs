@@ -24,7 +24,7 @@ pub(super) fn keep_for_hooks(args: &Connect, lines: &mut [Line]) -> Result<()> {
     {
         let file = save(&known.base, &key)?;
         line.next.push(format!(
-            "without the variable, its hooks read the key from {}",
+            "its bridge reads the key from {}, and so do its hooks without the variable",
             file.display()
         ));
     }

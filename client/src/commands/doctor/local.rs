@@ -120,6 +120,15 @@ pub(super) fn clients(client: &ClientArgs) -> Vec<Check> {
             );
             let next = || format!("`waggle connect {}`", line.client.id);
             match line.state {
+                _ if line.lacks_bridge => {
+                    let what = format!(
+                        "{what}, but its hooks may record restricted and personal text, because it has no bridge"
+                    );
+                    Check {
+                        status: Status::Fail,
+                        ..Check::warn("clients", what, format!("`waggle connect {} --hooks`", line.client.id))
+                    }
+                }
                 State::Connected
                     if places
                         .iter()

@@ -50,6 +50,8 @@ pub(super) struct Input {
     checksum: Option<(String, u64)>,
     /// The positions of the conversations that took place outside a repository.
     personal: Vec<(usize, bool)>,
+    /// The projects of its conversations come from their folders.
+    is_by_folder: bool,
     /// The remote that a log names, or empty.
     repository_url: String,
 }
@@ -270,6 +272,7 @@ impl Input {
     fn new(source: Source, now: Millis) -> Self {
         Self {
             personal: Vec::new(),
+            is_by_folder: false,
             repository_url: String::new(),
             format: Format::Transcript,
             conversations: Vec::new(),
@@ -337,6 +340,7 @@ impl Input {
                 why,
             })
         };
+        self.is_by_folder = named.is_none();
         let mut kept = Vec::new();
         for mut one in std::mem::take(&mut self.conversations) {
             // A log from another system may have backslashes.
@@ -375,7 +379,10 @@ impl Input {
 
     /// Moves the conversations from outside a repository into the caller's personal project, as hooks do.
     pub(super) fn use_personal_project(&mut self, client: &Client) -> anyhow::Result<()> {
-        if self.format.is_client_log() && sharing::sends_only_listed() {
+        let has_folders = self.format.is_client_log() && self.is_by_folder;
+        if (self.format.is_client_log() && sharing::sends_only_listed())
+            || (has_folders && client.me()?.personal_project.is_none())
+        {
             let (me, personal, mut positions) = (client.me()?, std::mem::take(&mut self.personal), 0..);
             let mut kept = 0;
             let mut is_listed = |one: &mut Conversation| {

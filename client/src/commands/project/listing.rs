@@ -117,15 +117,9 @@ impl Project {
     }
 }
 
-fn elsewhere(has_list: bool) -> &'static str {
-    if has_list {
-        "Conversations anywhere else are personal.\n"
-    } else {
-        "There is no list, so every other project is shared with everybody.\n"
-    }
-}
+pub(in crate::commands) const ELSEWHERE: &str = "Conversations anywhere else are personal.\n";
 
-pub(in crate::commands) fn to_table(projects: &[Project], has_list: bool) -> String {
+pub(in crate::commands) fn to_table(projects: &[Project]) -> String {
     let mut rows = Vec::new();
     for project in projects {
         let members = Vec::from_iter(project.members.iter().map(|member| member.name.as_str()));
@@ -148,7 +142,7 @@ pub(in crate::commands) fn to_table(projects: &[Project], has_list: bool) -> Str
             project.description.clone(),
         ]);
     }
-    table(&["PROJECT", "ACCESS", "MEMBERS", "OTHER NAMES", "DESCRIPTION"], &rows) + elsewhere(has_list)
+    table(&["PROJECT", "ACCESS", "MEMBERS", "OTHER NAMES", "DESCRIPTION"], &rows) + ELSEWHERE
 }
 
 pub(super) fn show_for(common: &Common, person: &str) -> Result<()> {
@@ -165,9 +159,8 @@ pub(super) fn show_for(common: &Common, person: &str) -> Result<()> {
         rows.push(row![project.shown(), right, project.readers()]);
     }
     common.output.show(&response, || {
-        let rest = elsewhere(response["has_list"] == true);
         format!(
-            "{}{rest}A key's own rules can narrow this.\n",
+            "{}{ELSEWHERE}A key's own rules can narrow this.\n",
             table(&["PROJECT", "THEY CAN", "ACCESS"], &rows)
         )
     })

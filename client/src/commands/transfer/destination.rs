@@ -10,7 +10,7 @@ use waggle_domain::governance::repositories::is_shared_name;
 use waggle_formats::foreign::Format;
 use waggle_formats::vault::is_rule_file;
 
-use super::source::{MEM0_PROJECT, Source};
+use super::source::Source;
 use super::{logs, vault};
 use crate::client::Client;
 use crate::failure::{self, Failure};
@@ -44,12 +44,10 @@ impl Destination {
             Source::Conversations(_, format, _) => (Some(*format), None),
             Source::Both(_, upload, _) | Source::Upload(upload) => (upload.original, Some(upload)),
         };
-        let per_user = upload.is_some_and(|upload| upload.per_user.is_some());
         let is_rules = path.is_file() && is_rule_file(&path.file_stem().unwrap_or_default().to_string_lossy());
         let project = match format {
-            _ if per_user => Some(MEM0_PROJECT.to_owned()),
             Some(format) if PERSONAL_FORMATS.contains(&format) => {
-                // Without a project, an application's end users would read it.
+                // Without a project, the whole team would read it.
                 Some(
                     client
                         .me()?
@@ -62,15 +60,15 @@ impl Destination {
             {
                 repository(path, client)?
             }
-            _ if upload.is_some_and(|upload| upload.format == "vault") => {
-                print_error(
-                    "warning: notes that name no project apply to every project and end user; --project names one for all",
-                );
-                return Ok(Self::default());
-            }
             _ => return Ok(Self::default()),
         };
-        let (own, shared) = (Self { project, per_user }, Self::default());
+        let (own, shared) = (
+            Self {
+                project,
+                per_user: false,
+            },
+            Self::default(),
+        );
         let is_repeat = || {
             let Ok(before) = dry_run(&shared) else { return false };
             // What is new in a person's or a user's file never follows the old part into the open.
@@ -80,14 +78,7 @@ impl Destination {
                     .any(|name| before[name].as_u64() > Some(0));
             !has_grown && known(&before) > 0 && known(&before) > dry_run(&own).map_or(0, |report| known(&report))
         };
-        if own == shared && own.unshared(client).is_some() {
-            return Ok(own);
-        }
-        if own == shared {
-            print_error(
-                "warning: this import has no project, so it applies to every project and end user; --project names one",
-            );
-        } else if !is_rules && is_repeat() {
+        if own != shared && !is_rules && is_repeat() {
             print_error(
                 "warning: an earlier import gave this no project, so it stays readable in every project until it is deleted",
             );
@@ -100,7 +91,7 @@ impl Destination {
     pub(super) fn unshared(&self, client: &Client) -> Option<String> {
         let me = client.me().ok().filter(|_| !self.per_user)?;
         let Some(project) = self.project.as_deref() else {
-            let is_personal = me.personal_project.is_some() && !crate::sharing::is_listed(&me, "", true);
+            let is_personal = me.personal_project.is_some();
             return is_personal
                 .then(|| "only you, unless a record names a shared project; then that project's readers".to_owned());
         };
@@ -121,13 +112,8 @@ impl Destination {
             Some(project) if self.per_user => format!("each user their own, and the keys that read {project}/users"),
             Some(project) if project == PERSONAL || person_of(project).is_some() => "only you".to_owned(),
             Some(project) if is_end_user(project) => format!("that end user, and the keys that read {project}"),
-            Some(ALL) if report["warnings"].to_string().contains("reaches_end_users") => {
-                "everybody in the tenant, and their end users for what the warning names".to_owned()
-            }
             Some(ALL) => "everybody in the tenant, and no end user".to_owned(),
-            None | Some("") => {
-                "everybody in the tenant and their end users, unless a record names its project".to_owned()
-            }
+            None | Some("") => "everybody in the tenant and no end user, unless a record names its project".to_owned(),
             Some(project) => {
                 let shown = report["scope"]["shown_name"].as_str().unwrap_or(project);
                 format!("everybody who reads the project {shown}")

@@ -54,7 +54,7 @@ pub struct Import {
     #[command(flatten)]
     how: How,
     /// Make a folder of documents, or one of them, searchable by section.
-    #[arg(long, requires = "project", conflicts_with_all = ["find_logs", "per_user", "tenant_id"])]
+    #[arg(long, requires = "project", conflicts_with_all = ["find_logs", "tenant_id"])]
     documents: bool,
     /// Make the project's source of this name match the folder, from any machine. Missing files go to the trash.
     #[arg(long, value_name = "NAME", requires = "documents", value_parser = crate::commands::source::source_name)]
@@ -74,9 +74,6 @@ pub struct Import {
     /// The path in the source at which a single file is stored, whatever page is there.
     #[arg(long, value_name = "PATH", requires = "source")]
     page: Option<String>,
-    /// Put the memories of each user of a mem0 export where the SDKs look for that `user_id`.
-    #[arg(long, requires = "project", conflicts_with = "find_logs")]
-    per_user: bool,
     /// Source tenant, required if the original Waggle's database has several. Data is always imported into the API key's
     /// tenant.
     #[arg(long, value_name = "ID")]
@@ -138,7 +135,7 @@ impl Import {
     }
 
     fn has_options_for_memories(&self) -> bool {
-        self.how.strategy != "merge" || self.how.allow_dangling || self.how.undelete || self.per_user
+        self.how.strategy != "merge" || self.how.allow_dangling || self.how.undelete
     }
 
     fn import_folder(&self, folder: &Folder, client: &Client, dry_run: bool) -> Result<Value> {
@@ -216,8 +213,8 @@ fn import_path(path: &Path, args: Import, client: &Client) -> Result<Value> {
     if let Some(folder) = Folder::of(path) {
         return args.import_folder(&folder, client, args.how.dry_run);
     }
-    let (progress, per_user) = (Progress::start(), args.how.project.as_deref().filter(|_| args.per_user));
-    let source = source::open(path, per_user, &progress);
+    let progress = Progress::start();
+    let source = source::open(path, args.how.project.as_deref(), &progress);
     let source = source.with_context(|| format!("read {}", path.display()))?;
     check_options(&source, &args)?;
     let run = |to: &Destination, dry_run: bool| {
@@ -255,12 +252,14 @@ fn import_path(path: &Path, args: Import, client: &Client) -> Result<Value> {
         others.report(&mut report);
         Ok(report)
     };
-    let to = match args.how.project.clone() {
+    let application = match &source {
+        Source::Upload(upload) => upload.application.clone(),
+        Source::Conversations(..) | Source::Both(..) => None,
+    };
+    let per_user = application.is_some();
+    let to = match application.or(args.how.project.clone()) {
         None => Destination::choose(path, &source, client, |to| run(to, true))?,
-        project => Destination {
-            project,
-            per_user: args.per_user,
-        },
+        project => Destination { project, per_user },
     };
     let mut report = run(&to, args.how.dry_run)?;
     if let Source::Conversations(text, format, _) = &source
@@ -320,20 +319,11 @@ fn check_options(source: &Source, args: &Import) -> Result<()> {
         Source::Conversations(..) if args.has_options_for_memories() => {
             usage("--strategy and --allow-dangling are for memories, and this file contains conversations")
         }
-        Source::Upload(upload) | Source::Both(_, upload, _)
-            if args.per_user && upload.original != Some(Format::Mem0) =>
-        {
-            usage("--per-user is for an export of mem0")
-        }
         Source::Upload(upload) if args.session_id.is_some() => usage(if upload.is_unknown {
             UNKNOWN_FORMAT
         } else {
             NO_CONVERSATION
         }),
-        Source::Upload(upload) if upload.per_user.is_some() && args.how.project.is_some() => {
-            print_error("warning: the users of this file will share one project; --per-user keeps them apart");
-            Ok(())
-        }
         _ => Ok(()),
     }
 }
@@ -361,7 +351,7 @@ fn send(
     client: &Client,
     progress: &Progress,
 ) -> Result<Value> {
-    let file = upload.per_user.as_ref().filter(|_| per_user).unwrap_or(&upload.file);
+    let file = &upload.file;
     let bytes = file.metadata()?.len();
     if bytes > UPLOAD_BYTES_MAX as u64 {
         let what = format!(

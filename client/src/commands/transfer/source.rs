@@ -1,13 +1,12 @@
 //! Finds out what `waggle import` was given and converts it to something that the gateway accepts.
 
 use std::fs::File;
-use std::io::{self, BufRead as _, BufReader, BufWriter, Read as _, Seek as _, Write as _};
+use std::io::{self, BufWriter, Read as _, Seek as _, Write as _};
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use waggle_config::runtime::clock::{Clock as _, System};
 use waggle_domain::base::id::Principal;
-use waggle_domain::base::owner::end_user_prefix;
 use waggle_formats::abhi::{self, Importer};
 use waggle_formats::foreign::{self, Detected, Format, Skipped};
 use waggle_formats::limits::FILE_BYTES_MAX;
@@ -17,7 +16,6 @@ use super::progress::Progress;
 use super::vault;
 use crate::failure::{self, Failure};
 
-pub(super) const MEM0_PROJECT: &str = "mem0";
 const PASSPHRASE: &str = "WAGGLE_ABHI_PASSPHRASE";
 const ZIP_MAGIC: &[u8] = b"PK\x03\x04";
 const NOTE_EXTENSIONS: [&str; 2] = ["md", "markdown"];
@@ -44,8 +42,8 @@ pub(super) struct Upload {
     pub(super) is_unknown: bool,
     /// The gateway is to divide its files into sections.
     pub(super) has_documents: bool,
-    /// An export of mem0 that has users, converted so that each gets a project below [`MEM0_PROJECT`].
-    pub(super) per_user: Option<File>,
+    /// For an export of mem0 that has users, the project below which each has got their own.
+    pub(super) application: Option<String>,
 }
 
 impl Upload {
@@ -58,13 +56,13 @@ impl Upload {
             rules: Vec::new(),
             is_unknown: false,
             has_documents: false,
-            per_user: None,
+            application: None,
         }
     }
 }
 
-/// `per_user` is the project below which each user of a mem0 export gets one.
-pub(super) fn open(path: &Path, per_user: Option<&str>, progress: &Progress) -> Result<Source> {
+/// Each user of a mem0 export gets a project below `project`.
+pub(super) fn open(path: &Path, project: Option<&str>, progress: &Progress) -> Result<Source> {
     let extension = path.extension().unwrap_or_default();
     let is_note = NOTE_EXTENSIONS
         .iter()
@@ -97,17 +95,8 @@ pub(super) fn open(path: &Path, per_user: Option<&str>, progress: &Progress) -> 
             Source::Conversations(decoded, detected.format, Skipped::default())
         }
         Some(detected) if detected.format != Format::Backup => {
-            let mut upload = convert(&mut decoded, detected, per_user)?;
-            if detected.format == Format::Mem0 && per_user.is_none() {
-                let mut apart = convert(&mut decoded, detected, Some(MEM0_PROJECT))?.file;
-                apart.rewind()?;
-                let of_user = format!(r#""project":"{}"#, end_user_prefix(MEM0_PROJECT));
-                let has_users = BufReader::new(&apart)
-                    .lines()
-                    .map_while(Result::ok)
-                    .any(|line| line.contains(&of_user));
-                upload.per_user = has_users.then_some(apart);
-            }
+            let application = foreign::application_of_users(&mut decoded, detected, project)?;
+            let upload = convert(&mut decoded, detected, application)?;
             match detected.format {
                 Format::Letta => Source::Both(decoded, upload, Skipped::default()),
                 _ => Source::Upload(upload),
@@ -129,6 +118,7 @@ fn convert(text: &mut File, detected: Detected, per_user: Option<&str>) -> Resul
     let out = &mut BufWriter::new(backup.try_clone()?);
     Ok(Upload {
         original: Some(detected.format),
+        application: per_user.map(str::to_owned),
         skipped: foreign::convert_memories_per_user(text, detected, &importer, per_user, out)?,
         ..Upload::of(backup, "backup")
     })

@@ -130,6 +130,32 @@ struct Found {
     skipped: Skipped,
 }
 
+/// Whether the owner of a folder has hidden a file or a folder in it. With `takes_rules`, Cursor's rules and a vault's own record of its
+/// export do not count, because their programs chose those names.
+pub(super) fn is_hidden(entry: &DirEntry, path: &str, takes_rules: bool) -> bool {
+    let is_at = |wanted: &str| format!("{wanted}/").starts_with(&format!("{path}/"));
+    let is_of_cursor = entry.file_name() == ".cursor" || cursor_rules::path_of(path).is_some();
+    if takes_rules && (is_of_cursor || is_at(BASE_PATH)) {
+        return false;
+    }
+    let is_beside_rules = path.split('/').rev().nth(1) == Some(".cursor") && entry.file_name() != "rules";
+    entry.file_name().as_encoded_bytes().starts_with(b".") || is_beside_rules || has_hidden_attribute(entry)
+}
+
+#[cfg(windows)]
+fn has_hidden_attribute(entry: &DirEntry) -> bool {
+    use std::os::windows::fs::MetadataExt as _;
+    const FILE_ATTRIBUTE_HIDDEN: u32 = 2;
+    entry
+        .metadata()
+        .is_ok_and(|found| found.file_attributes() & FILE_ATTRIBUTE_HIDDEN != 0)
+}
+
+#[cfg(not(windows))]
+fn has_hidden_attribute(_: &DirEntry) -> bool {
+    false
+}
+
 impl Found {
     fn collect(&mut self, folder: &Path, prefix: &str, depth: usize) -> Result<()> {
         ensure!(depth <= DEPTH_MAX, "is more than {DEPTH_MAX} folders deep");
@@ -163,6 +189,7 @@ impl Found {
         };
         match belongs(&file) {
             Ok(false) => {}
+            Ok(true) if is_hidden(entry, path, true) => self.skipped.leave_out("hidden"),
             Ok(true) if kind.is_dir() => self.collect(&entry.path(), &format!("{path}/"), depth + 1)?,
             Ok(true) if kind.is_file() => self.files.push((file, entry.path())),
             Ok(true) => bail!("is a link or another special file"),

@@ -1,3 +1,17 @@
+{{/* The value of `gateway.backup`. A release that is running must still be upgraded, and shows a condition instead. */}}
+{{- define "waggle.backupChoice" -}}
+{{- $to := (.Values.backup).to -}}
+{{- if eq (toString $to) "none" -}}
+none
+{{- else if $to -}}
+scheduled
+{{- else if .Release.IsInstall -}}
+{{- fail "set backup.to to s3://BUCKET/PREFIX, to a mounted directory or to none: without a backup, the loss of the volumes loses everything" -}}
+{{- else -}}
+undecided
+{{- end -}}
+{{- end }}
+
 {{/* "true" if the backup is continuous. A release with a CronJob has not agreed to uploading the log, and a lookup without a
 cluster finds no list at all. */}}
 {{- define "waggle.backupFollows" -}}

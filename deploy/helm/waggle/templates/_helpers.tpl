@@ -63,6 +63,7 @@ public_hosts = {{ concat .Values.gateway.publicHosts $hosts | toJson }}
 nodes = {{ include "waggle.nodes" . | splitList "," | toJson }}
 pepper_file = "/run/waggle/pepper"
 cluster_secret_file = "/run/waggle/cluster-secret"
+backup = {{ include "waggle.backupChoice" . | quote }}
 {{- if .Values.gateway.signIn }}
 
 [sign_in]

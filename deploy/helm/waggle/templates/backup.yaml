@@ -1,4 +1,4 @@
-{{- if (.Values.backup | default dict).to }}
+{{- if eq (include "waggle.backupChoice" .) "scheduled" }}
 {{- $role := list . "backup" }}
 {{- $follows := eq (include "waggle.backupFollows" .) "true" }}
 apiVersion: {{ ternary "apps/v1" "batch/v1" $follows }}

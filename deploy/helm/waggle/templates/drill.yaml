@@ -1,4 +1,4 @@
-{{- if and (.Values.backup).to (.Values.backup).drillSchedule }}
+{{- if and (eq (include "waggle.backupChoice" .) "scheduled") (.Values.backup).drillSchedule }}
 {{- $role := list . "backup" }}
 {{- $identity := .Values.backup.drillIdentitySecret }}
 apiVersion: batch/v1

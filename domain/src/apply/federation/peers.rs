@@ -114,7 +114,9 @@ impl Records<'_, '_> {
                 let delivered = rows
                     .sequenced_record(*key)
                     .filter(|(sequence, _)| *sequence <= acknowledged);
-                delivered.and_then(|(_, record)| feed.allowed(record)).is_none()
+                delivered
+                    .and_then(|(_, record)| feed.allowed_by_rules(record))
+                    .is_none()
             });
         });
     }

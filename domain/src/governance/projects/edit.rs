@@ -65,7 +65,6 @@ pub struct Circumstances<'a> {
     pub sites_of: &'a dyn Fn(&str) -> BTreeMap<String, i64>,
     /// The rules that must hold under a new name too.
     pub policies: &'a Policies,
-    pub narrower_shares: super::NarrowerShares,
     /// A name that is neither listed nor in use is no slip.
     pub accepts_new_names: bool,
 }
@@ -238,10 +237,6 @@ impl Projects {
                 "{:?} was finished, and now takes new text again",
                 self.shown(name)
             ));
-            // Resuming must not begin a list, which would make work in every other project personal.
-            if !self.list.exists() {
-                return Ok(());
-            }
         }
         let key = name_key(name);
         if let Some(shown) = self.shown_name(name).filter(|shown| name_key(shown) != key) {

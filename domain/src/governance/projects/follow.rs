@@ -300,7 +300,7 @@ impl Projects {
         }
         // Nothing is unlisted, because people's notes would become personal without a word to anybody here.
         let is_listed = self.list.names_of(name).iter().any(|key| self.list.has_entry(key));
-        let may_list = decisions.only_add || (self.list.exists() && last.listed == Switch::Off);
+        let may_list = decisions.only_add || last.listed == Switch::Off;
         if decision.is_listed && !is_listed && may_list {
             self.list.add(name);
         }
@@ -310,13 +310,7 @@ impl Projects {
         for other in &decision.other_names {
             if !self.follow_name(name, other, cx) {
                 let key = name_key(other);
-                let stray = stray_rules(
-                    cx.policies,
-                    cx.narrower_shares,
-                    &key,
-                    &self.list.key_of(name),
-                    cx.in_use.contains_key(&key),
-                );
+                let stray = stray_rules(cx.policies, &key, &self.list.key_of(name), cx.in_use.contains_key(&key));
                 let why = match stray.first() {
                     Some(stray) => format!("here {stray}"),
                     None => "this site uses that name otherwise".to_owned(),
@@ -358,8 +352,7 @@ impl Projects {
             return true;
         }
         // A name that only a pattern of this site's own list covers is meant for its local work too.
-        let is_local =
-            self.knows(other) || (self.list.exists() && !self.list.has_entry("*") && self.list.admits(other));
+        let is_local = self.knows(other) || (!self.list.has_entry("*") && self.list.admits(other));
         if self.access(other) == Access::Restricted || (is_local && self.check_joinable(name, other, cx).is_err()) {
             return false;
         }

@@ -1,7 +1,12 @@
 //! How many projects a tenant can have. Each change rewrites the whole policy.
 
+use std::collections::BTreeMap;
+
 use super::{Projects, Refusal};
 use crate::base::format::FormatVersion;
+use crate::base::scope::name_key;
+use crate::governance::members::Entries;
+use crate::governance::repositories::{ALL, check_entry, is_shared_name};
 
 /// From format 9.
 pub const PROJECTS_MAX: usize = 4_000;
@@ -22,7 +27,7 @@ struct Size {
 impl Projects {
     fn sizes(&self) -> Vec<Size> {
         let list = self.list.to_stored();
-        let entries = list.shared.unwrap_or_default();
+        let entries = list.shared;
         let lines = entries.iter().chain(&list.aliases).chain(&list.descriptions);
         let list_bytes: usize = lines.map(|line| line.len() + TEXT_OVERHEAD_BYTES).sum();
         let mut member_bytes = 0;
@@ -57,6 +62,27 @@ impl Projects {
                 BYTES_MAX,
             ),
         ]
+    }
+
+    /// The list for a tenant that shared every project without one: what it stores, and what has members. `*` if those exceed a limit.
+    pub fn first_list(stored: Vec<String>, members: &Entries, format: FormatVersion) -> Vec<String> {
+        let mut in_use = BTreeMap::new();
+        for (key, entry) in members.iter() {
+            in_use.insert(key.to_owned(), entry.name.clone());
+            // Members are given to a name and all below it, also before those projects hold anything.
+            in_use.insert(format!("{key}/*"), format!("{}/*", entry.name));
+        }
+        for name in stored {
+            in_use.insert(name_key(&name), name);
+        }
+        let is_listable = |name: &String| is_shared_name(name) && name != ALL && check_entry(name).is_ok();
+        let names = Vec::from_iter(in_use.into_values().filter(is_listable));
+        let mut listed = Self::default();
+        listed.list.set_entries(&names);
+        if listed.check_size(&Self::default(), format).is_err() {
+            return vec![ALL.to_owned()];
+        }
+        names
     }
 
     /// A tenant that is above a limit, as after a restore, can still make any change that adds nothing there.

@@ -60,8 +60,7 @@ impl Lines {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct List {
-    /// `None` shares every project.
-    shared: Option<Lines>,
+    shared: Lines,
     aliases: Lines,
     descriptions: Lines,
     /// The keys of its aliases, by the key of a project.
@@ -71,9 +70,7 @@ pub struct List {
 impl List {
     pub fn new(stored: &Repositories) -> Self {
         let mut list = Self::default();
-        if let Some(entries) = &stored.shared {
-            list.set_entries(entries);
-        }
+        list.set_entries(&stored.shared);
         list.set_aliases(&stored.aliases);
         list.set_descriptions(&stored.descriptions);
         list
@@ -82,25 +79,18 @@ impl List {
     /// As a policy states it.
     pub fn to_stored(&self) -> Repositories {
         Repositories {
-            shared: self.shared.as_ref().map(Lines::to_vec),
+            shared: self.shared.to_vec(),
             aliases: self.aliases.to_vec(),
             descriptions: self.descriptions.to_vec(),
         }
     }
 
-    /// Whether the tenant lists its projects at all.
-    pub const fn exists(&self) -> bool {
-        self.shared.is_some()
-    }
-
     pub fn entries(&self) -> impl Iterator<Item = &str> {
-        self.shared.iter().flat_map(Lines::iter)
+        self.shared.iter()
     }
 
     pub fn has_entry(&self, key: &str) -> bool {
-        self.shared
-            .as_ref()
-            .is_some_and(|shared| shared.places.contains_key(key))
+        self.shared.places.contains_key(key)
     }
 
     /// Each further name, with the project that it stands for.
@@ -149,7 +139,7 @@ impl List {
     }
 
     pub(super) fn entries_below(&self, key: &str) -> impl Iterator<Item = &String> {
-        self.shared.iter().flat_map(|shared| keys_below(&shared.places, key))
+        keys_below(&self.shared.places, key)
     }
 
     /// What belongs in a project, under any of its names. Empty if nobody has said.
@@ -166,7 +156,7 @@ impl List {
     pub fn admits(&self, project: &str) -> bool {
         let is_admitted =
             |key: &String| person_of(key).is_some() || is_end_user(key) || key == THIS_SITE || self.covers(key);
-        !self.exists() || self.names_of(project).iter().any(is_admitted)
+        self.names_of(project).iter().any(is_admitted)
     }
 
     fn covers(&self, key: &str) -> bool {
@@ -176,13 +166,11 @@ impl List {
     }
 
     pub(super) fn add(&mut self, entry: &str) {
-        self.shared
-            .get_or_insert_default()
-            .push(name_key(entry), entry.to_owned());
+        self.shared.push(name_key(entry), entry.to_owned());
     }
 
     pub(super) fn remove(&mut self, key: &str) -> bool {
-        self.shared.as_mut().is_some_and(|shared| shared.remove(key))
+        self.shared.remove(key)
     }
 
     pub(super) fn describe(&mut self, entry: &str, sentence: &str) {
@@ -223,7 +211,7 @@ impl List {
     }
 
     pub(super) fn set_entries(&mut self, entries: &[String]) {
-        self.shared = Some(Lines::default());
+        self.shared = Lines::default();
         for entry in entries {
             self.add(entry);
         }

@@ -97,15 +97,7 @@ impl Projects {
         if is_taken {
             self.check_joinable(name, new_name, cx)?;
         }
-        if let Some(stray) = stray_rules(
-            cx.policies,
-            cx.narrower_shares,
-            &new_key,
-            &names[0],
-            cx.in_use.contains_key(&new_key),
-        )
-        .first()
-        {
+        if let Some(stray) = stray_rules(cx.policies, &new_key, &names[0], cx.in_use.contains_key(&new_key)).first() {
             return Err(refused(format!(
                 "with the name {new_name:?}, {stray}, and then rename it"
             )));

@@ -7,6 +7,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 use super::follow::{Followed, Switch};
 use super::{List, Projects};
+use crate::governance::approval::HOLD;
 use crate::governance::members::{self, Entries};
 use crate::governance::policy::{Pattern, Policies, Policy};
 use crate::governance::repositories::{Repositories, SECTION};
@@ -24,11 +25,14 @@ pub struct PolicyView {
     pub projects: Arc<Projects>,
     /// Changes whenever the projects do.
     pub digest: u64,
+    /// Whether either policy states a list, even an empty one.
+    pub has_list: bool,
 }
 
 impl PolicyView {
     pub fn new(mut policies: Policies) -> Self {
         let projects = Arc::new(Projects::of(&policies));
+        let has_list = Repositories::are_listed_in(&policies);
         let is_of_projects = |name: &str| {
             name.starts_with(members::PREFIX) || name.split_once('.').is_some_and(|(section, _)| section == SECTION)
         };
@@ -49,7 +53,16 @@ impl PolicyView {
             settings: policies,
             projects,
             digest: hasher.digest(),
+            has_list,
         }
+    }
+}
+
+impl PolicyView {
+    /// The name under which a project holds writes for approval, if it does.
+    pub fn held_as(&self, project: &str) -> Option<String> {
+        let names = self.projects.list.names_for_rules(project);
+        self.settings.flagged_name(HOLD, &names).map(str::to_owned)
     }
 }
 
@@ -125,7 +138,7 @@ impl Projects {
         let policy = &mut policies.tenant;
         policy.set(SECTION, Pattern::document(), Some(1));
         for (key, texts) in [
-            ("shared", shared),
+            ("shared", Some(shared)),
             ("aliases", Some(aliases)),
             ("descriptions", has_descriptions.then_some(descriptions)),
         ] {

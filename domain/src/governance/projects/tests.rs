@@ -25,7 +25,6 @@ fn try_edit(projects: &mut Projects, in_use: &[&str], edits: &[Edit]) -> Result<
             .collect(),
         sites_of: &|key| BTreeMap::from_iter((!key.starts_with("local")).then(|| ("peer".to_owned(), 3))),
         policies: &Policies::default(),
-        narrower_shares: |_, _, _| Vec::new(),
         accepts_new_names: false,
     };
     let (after, report) = projects.clone().edit(projects, edits, &cx)?;

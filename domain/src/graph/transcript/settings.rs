@@ -3,7 +3,7 @@
 use crate::base::time::Millis;
 use crate::governance::policy::Policies;
 
-/// The section of a policy file whose presence turns ageing on.
+/// The section of a policy file.
 pub const SECTION: &str = "transcripts";
 /// The flag that lets a turn age once all its memories have expired.
 pub const AGE_EXPIRED: &str = "transcripts.age_when_expired";
@@ -23,7 +23,7 @@ const fn setting(name: &'static str, default: i64) -> Setting {
     Setting { name, default }
 }
 
-/// Seconds until an unlinked turn is archived.
+/// Seconds until an unlinked turn is archived. Only apply reads the default, because a leader sweeps only where [`ages`] holds.
 pub const TTL: Setting = setting("transcripts.default_ttl_secs", 30 * 86_400);
 /// Seconds until an archived turn is pruned.
 pub const GRACE: Setting = setting("transcripts.archive_grace_secs", 7 * 86_400);
@@ -48,6 +48,16 @@ pub const ALL: [Setting; 7] = [
     SWEEP_BYTES,
     REFLECTION_DEPTH,
 ];
+
+/// Whether conversations age in a namespace, which they do only where a period was set.
+pub fn ages(policies: &Policies, namespace: &str) -> bool {
+    policies.number(TTL.name, namespace).is_some()
+}
+
+/// Whether they age in any namespace.
+pub fn any_ages(policies: &Policies) -> bool {
+    policies.tenant.settings.contains_key(TTL.name) || policies.cluster.settings.contains_key(TTL.name)
+}
 
 impl Setting {
     /// The value in force for a namespace.

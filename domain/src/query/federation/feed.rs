@@ -271,7 +271,19 @@ impl<'a> Outbound<'a> {
     }
 
     /// The part of this state of a record that may cross.
-    pub fn allowed(&self, mut record: Record) -> Option<Record> {
+    pub fn allowed(&self, record: Record) -> Option<Record> {
+        // A rule for `.all` is not about the notes whose writers named no readers.
+        if !self.ours.of_project("").send
+            && self.rows.readership(&record) == Readership::Team
+            && self.rows.names_no_readers(&record)
+        {
+            return None;
+        }
+        self.allowed_by_rules(record)
+    }
+
+    /// For apply, which must decide as format 9 did.
+    pub(crate) fn allowed_by_rules(&self, mut record: Record) -> Option<Record> {
         if record.projects.contains(THIS_SITE) && self.rows.format() >= FormatVersion::EIGHTH {
             return None;
         }

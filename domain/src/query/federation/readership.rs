@@ -24,6 +24,18 @@ impl TenantRows<'_> {
         }
     }
 
+    /// Whether a record is about a memory that was stored without a project, and not for `.all`. Only a rule for `default` sends it.
+    pub(super) fn names_no_readers(&self, record: &Record) -> bool {
+        for id in record.key.memory().into_iter().chain(record.references()) {
+            let id = self.follow(id);
+            let memory = self.live_or_trashed(|rows| rows.memory(id));
+            if memory.is_some_and(|memory| memory.attributes().names_no_readers()) {
+                return true;
+            }
+        }
+        false
+    }
+
     /// Of a record that a peer has sent. With only `.all`, it must neither change nor add anything that end users read.
     pub(super) fn readership_of_arrival(&self, record: &Record) -> Readership {
         if !self.may_be_teams(record) {

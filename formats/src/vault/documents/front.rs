@@ -38,7 +38,13 @@ impl Front {
     /// The front matter of a text with line feeds, and the rest.
     pub(super) fn split<'a>(path: &str, text: &'a str, syntax: Syntax) -> (Self, &'a str) {
         let parsed = Some(text).filter(|_| syntax != Syntax::Plain).and_then(parse);
-        let (front, body) = parsed.unwrap_or((Yaml::Null, text));
+        let (mut front, body) = parsed.unwrap_or((Yaml::Null, text));
+        // Editors and generators write `Draft`, `Status` or `Title` too.
+        if let Yaml::Map(entries) = &mut front {
+            for (key, value) in entries.clone() {
+                entries.entry(key.to_lowercase()).or_insert(value);
+            }
+        }
         let note = Note {
             path: crate::vault::document_path(path).unwrap_or_else(|| path.to_owned()),
             front,
@@ -57,7 +63,9 @@ impl Front {
     }
 
     fn says(&self, key: &str, words: &[&str]) -> bool {
-        let value = self.text(key).unwrap_or_default();
+        // Obsidian writes a property as a list once it has been given that type.
+        let listed = self.note.records(key).first().and_then(Yaml::text);
+        let value = self.text(key).or(listed).unwrap_or_default();
         words.iter().any(|word| word.eq_ignore_ascii_case(value))
     }
 
@@ -146,6 +154,10 @@ impl Front {
 
 /// `None` if the text has no front matter. A document may start with a horizontal rule.
 fn parse(text: &str) -> Option<(Yaml, &str)> {
+    let first_line = text[..text.len() - text.trim_start().len()]
+        .rfind('\n')
+        .map_or(0, |end| end + 1);
+    let text = &text[first_line..];
     if let Some(rest) = text.strip_prefix("+++\n") {
         let (front, body) = rest.split_once("\n+++")?;
         return Some((by_lines(front, '=')?, body));

@@ -1,4 +1,4 @@
-//! The memories without a project, which every end user of a tenant's applications can read.
+//! The memories without a project that every end user can read, because they were stored before release 0.9.0.
 
 use waggle_domain::base::format::FormatVersion;
 use wire::list_request::Order;
@@ -36,7 +36,8 @@ output! {
 impl Operation for List {
     type Output = EndUserNotes;
     const TITLE: &str = "List the notes that end users read";
-    const DESCRIPTION: &str = "The current memories that have no project and are not the team's alone.";
+    const DESCRIPTION: &str =
+        "The current memories without a project that end users read. Only earlier releases stored such memories.";
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {

@@ -24,8 +24,6 @@ output! {
     pub(crate) struct ProjectList {
         /// The listed projects, and all that have members.
         projects: Vec<Project>,
-        /// Without a list, every other project is open. With one, a person's work anywhere else is personal.
-        has_list: bool,
     }
 
     pub(crate) struct Project {
@@ -295,9 +293,6 @@ impl Operation for ListProjects {
             }
             projects.retain(|project| !project.right.is_empty());
         }
-        Ok(Reply::from(ProjectList {
-            projects,
-            has_list: directory.projects.list().exists(),
-        }))
+        Ok(Reply::from(ProjectList { projects }))
     }
 }

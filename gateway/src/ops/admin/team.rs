@@ -55,8 +55,7 @@ pub(crate) struct Demote {
 output! {
     pub(crate) struct Team {
         tenant_id: String,
-        /// Null if every repository is shared.
-        repositories: Option<Vec<String>>,
+        repositories: Vec<String>,
         aliases: Vec<String>,
         descriptions?: Vec<String>,
         /// After a change: the projects of the last 90 days in which people's new work is now personal.
@@ -209,7 +208,7 @@ pub(super) async fn no_longer_shared(
     after: &Projects,
 ) -> Vec<String> {
     let [old, new] = [before, after].map(Projects::list);
-    if old.exists() == new.exists() && old.entries().all(|entry| new.admits(entry)) {
+    if old.entries().all(|entry| new.admits(entry)) {
         return Vec::new();
     }
     let caller = if *tenant == cx.caller.tenant {

@@ -23,8 +23,8 @@ export function Audience({ team }: { team: Team }) {
         <>
             {!team.has_redaction && (
                 <p class="muted">
-                    The server masks no credentials in notes. To turn that on, an operator adds{" "}
-                    <code>mask = ["credentials"]</code> under <code>[redaction]</code> to the policy.
+                    The server masks no credentials in notes. To turn that on, an operator sets{" "}
+                    <code>mask = ["credentials"]</code> under <code>[redaction]</code> in the policy.
                 </p>
             )}
             {!!data?.notes.length && (

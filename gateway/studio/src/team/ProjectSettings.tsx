@@ -56,8 +56,7 @@ interface Props {
     title: string;
     project?: ManagedProject;
     people: Person[];
-    /** Without one, every project is shared. */
-    list?: string[] | null;
+    list?: string[];
     onClose: () => void;
 }
 

@@ -22,7 +22,6 @@ interface Settings {
     project: string;
     allow_dangling: boolean;
     passphrase: string;
-    per_user: boolean;
 }
 
 export function Import() {
@@ -32,7 +31,6 @@ export function Import() {
         project: "",
         allow_dangling: false,
         passphrase: "",
-        per_user: false,
     });
     const [progress, setProgress] = useState("");
     const [result, setResult] = useState<{ settings: Settings; outcome: Outcome; applied: boolean }>();
@@ -85,9 +83,6 @@ export function Import() {
             )}
             <Checkbox value={settings.allow_dangling} onChange={(allow_dangling) => set({ allow_dangling })}>
                 Skip links to missing memories instead of rejecting the file
-            </Checkbox>
-            <Checkbox value={settings.per_user} onChange={(per_user) => set({ per_user })}>
-                Give each user of a mem0 export a project below this one
             </Checkbox>
             {current && <Report outcome={current.outcome} applied={current.applied} />}
             <ErrorNotice error={action.error} />

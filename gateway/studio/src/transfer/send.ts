@@ -12,7 +12,6 @@ export interface Settings {
     project: string;
     allow_dangling: boolean;
     passphrase: string;
-    per_user: boolean;
 }
 
 export interface Outcome {
@@ -39,7 +38,7 @@ function* partsOf(messages: Message[]): Generator<[number, Message[]]> {
     if (first < messages.length) yield [first, messages.slice(first)];
 }
 
-async function convert(file: File, { project, passphrase, per_user }: Settings): Promise<Converted> {
+async function convert(file: File, { project, passphrase }: Settings): Promise<Converted> {
     const isArchive = /\.(zip|abhi)$/i.test(file.name);
     if (file.size > CONVERTED_BYTES_MAX && !isArchive) {
         const isBackup = /"(waggle-cluster-backup|schema_version)"/.test(await file.slice(0, 4096).text());
@@ -48,7 +47,7 @@ async function convert(file: File, { project, passphrase, per_user }: Settings):
     const headers = passphrase ? { "x-waggle-passphrase": toBase64(passphrase) } : undefined;
     return request("POST", "api/conversions", {
         body: file,
-        query: { name: file.name, project, per_user, episodes: true },
+        query: { name: file.name, project, episodes: true },
         headers,
     });
 }
@@ -60,7 +59,7 @@ async function importMemories(
     dry_run: boolean,
 ): Promise<ImportReport> {
     const body = converted.file ? fromBase64(converted.file) : file;
-    const project = settings.per_user ? "" : settings.project;
+    const project = converted.has_users ? "" : settings.project;
     const post = (strategy: string, dry_run: boolean) => {
         const query = {
             project,

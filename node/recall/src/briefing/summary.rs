@@ -6,7 +6,7 @@ use waggle_domain::base::kind::{Confidence, Kind, Relationship};
 use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::repositories::{ALL, THIS_SITE};
-use waggle_domain::graph::attributes::{Audience, Category, Placement, Provenance};
+use waggle_domain::graph::attributes::{Category, Placement, Provenance};
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::state::curation::{is_curated, is_extracted};
 use waggle_domain::state::tables::typed::TenantRows;
@@ -110,9 +110,8 @@ pub(crate) struct Summary {
     /// It belongs to every project.
     #[prost(bool, tag = 25)]
     pub(super) is_everywhere: bool,
-    /// No end user may read it.
     #[prost(bool, tag = 26)]
-    pub(crate) is_for_team: bool,
+    pub(crate) reaches_end_users: bool,
     /// It has evidence or a conflict in another project, which not every reader sees, so each makes a summary of their own.
     #[prost(bool, tag = 27)]
     pub(crate) depends_on_reader: bool,
@@ -187,7 +186,7 @@ impl Summary {
             is_assistants: is_assistants(memory),
             has_recurred: memory.evidence_count > 1,
             is_everywhere: project.is_empty() || project == ALL || project == THIS_SITE,
-            is_for_team: attributes.audience(&project) == Audience::Team,
+            reaches_end_users: attributes.reaches_end_users(&project),
             depends_on_reader,
             is_continued: line.continued_in().is_some(),
         };

@@ -104,11 +104,10 @@ impl Document {
         }
     }
 
-    /// A turn; `namespace` is that of its project.
-    pub fn of_turn(turn: &Turn, namespace: &str) -> Self {
+    pub fn of_turn(turn: &Turn) -> Self {
         Self {
             item: Item::Turn(turn.id),
-            namespace: namespace.to_owned(),
+            namespace: namespace_of(&turn.scope.project),
             project_key: turn.scope.project_key(),
             session: turn.scope.session_id.clone(),
             agent_key: turn.scope.agent_key(),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use waggle_domain::base::kind::Kind;
+use waggle_domain::base::owner::all_users_of;
 use waggle_domain::governance::permissions::{Permissions, Right};
 use waggle_domain::graph::attributes::tags::of_caller;
 
@@ -96,9 +97,11 @@ impl Compiled {
 
     pub(super) fn permitted(mut self, permissions: Option<&Permissions>, names: &Names) -> Self {
         self.visible = permissions.map(|permissions| match permissions.end_user() {
-            Some(user) => names
-                .projects
-                .table_of(["", user].into_iter().filter(|key| !permissions.hides(key))),
+            Some(user) => names.projects.table_of(
+                ["", all_users_of(user), user]
+                    .into_iter()
+                    .filter(|key| !permissions.hides(key)),
+            ),
             None if permissions.has_rules() || permissions.hides_end_users() || permissions.hides_restricted() => {
                 names.projects.table(|key| !permissions.hides(key))
             }
@@ -117,8 +120,11 @@ impl Compiled {
                 [Right::Read, Right::Transcripts]
                     .map(|right| names.namespaces.table(|name| permissions.allows(right, name)))
             });
-        if let Some(permissions) = permissions.filter(|permissions| permissions.names_projects()) {
-            let table = |right| names.projects.table(|key| permissions.allows_by_name(right, key));
+        // An index that was stored earlier may have the turns of an imported conversation without a namespace.
+        let lacks_namespaces = names.namespaces.find("").is_some();
+        let needs_projects = |rules: &&Permissions| rules.names_projects() || (rules.has_rules() && lacks_namespaces);
+        if let Some(permissions) = permissions.filter(needs_projects) {
+            let table = |right| names.projects.table(|key| permissions.allows_project(right, key));
             self.permitted_by_name = Some([Right::Read, Right::Transcripts].map(table));
         }
         self

@@ -69,7 +69,7 @@ pub(crate) use turns::IndexedTurn;
 
 /// Number of what the index does to a text. A change of the analysis or of what is indexed is a new version, and indexes
 /// saved under another one are built again.
-pub const INDEX_VERSION: u32 = 5;
+pub const INDEX_VERSION: u32 = 6;
 
 /// Everything that recall knows of one tenant.
 pub struct TenantIndex {

@@ -7,8 +7,8 @@ mod upkeep;
 
 pub(crate) use parts::PartScan;
 
-use std::cell::{Cell, RefCell};
-use std::collections::{BTreeMap, BTreeSet};
+use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
@@ -38,8 +38,6 @@ const WRITTEN_MAX: usize = 4_096;
 pub(crate) struct RowSource<'a> {
     database: &'a Database,
     shard: ShardId,
-    /// Namespaces of projects, by key: every turn asks for its project's.
-    namespaces: RefCell<BTreeMap<String, String>>,
     /// Whether a user's message was read that lacks its sentence vectors.
     pub(crate) lacks_sentences: Cell<bool>,
 }
@@ -49,7 +47,6 @@ impl<'a> RowSource<'a> {
         Self {
             database,
             shard,
-            namespaces: RefCell::default(),
             lacks_sentences: Cell::new(false),
         }
     }
@@ -66,22 +63,11 @@ impl<'a> RowSource<'a> {
             Item::Memory(id) => return Some(of_one_memory(rows, &rows.memory(id)?)),
             Item::Turn(id) => rows.turn(id)?,
         };
-        let document = with_vector(rows, self.of_turn(rows, &turn));
+        let document = with_vector(rows, Document::of_turn(&turn));
         if is_load {
             self.note_missing_sentences(&turn, &document);
         }
         Some(document)
-    }
-
-    fn of_turn(&self, rows: TenantRows<'_>, turn: &Turn) -> Document {
-        let key = turn.scope.project_key();
-        let mut namespaces = self.namespaces.borrow_mut();
-        let namespace = namespaces.entry(key).or_insert_with(|| {
-            rows.project(&turn.scope.project)
-                .map(|project| project.namespace)
-                .unwrap_or_default()
-        });
-        Document::of_turn(turn, namespace)
     }
 }
 
@@ -146,7 +132,7 @@ impl RowSource<'_> {
             let rows = TenantRows::new(tables, tenant);
             let turns_after = |after: Option<TurnId>| {
                 let turns = rows.turns_after(after, limit);
-                let documents = with_vectors(rows, turns.iter().map(|turn| self.of_turn(rows, turn)).collect());
+                let documents = with_vectors(rows, turns.iter().map(Document::of_turn).collect());
                 for (turn, document) in turns.iter().zip(&documents) {
                     self.note_missing_sentences(turn, document);
                 }

@@ -165,6 +165,11 @@ impl Site {
         (dry_run, send_old_deletions): (bool, bool),
         change: impl Fn(&mut Sharing) + Sync,
     ) -> Result<Shared, CallError> {
+        let projects = self.projects(tenant).await?;
+        let change = |sharing: &mut Sharing| {
+            change(sharing);
+            sharing.limit_projects(projects.list());
+        };
         let before = self.directory().sharing(tenant, peer);
         let mut sharing = before.clone();
         change(&mut sharing);
@@ -194,7 +199,6 @@ impl Site {
             })?;
         }
         let outbound = self.at_leader(call(tenant, peer, Kind::Plan(policy))).await?.planned;
-        let projects = self.projects(tenant).await?;
         warnings.extend(super::link_report::changes(
             &projects, peer, &before, &sharing, &outbound,
         ));
@@ -353,7 +357,7 @@ fn team_warning(sharing: &Sharing) -> Option<&'static str> {
         return None;
     }
     Some(if sharing.has_team_rule() {
-        "the rule for 'default' also restricts the team's lines; remove it with `waggle site unshare`"
+        "the rule for 'default' also restricts the team's lines; share 'default' in the same direction"
     } else {
         "the rule for '.all' covers only conversations; share it again in data format 7 for the team's lines"
     })

@@ -52,8 +52,8 @@ pub(super) fn changes(
     // On a new link everything starts to cross, which the table of stored data shows.
     if !starting.is_empty() && before.rules().next().is_some() {
         warnings.push(format!(
-            "these projects stayed here so far, and start to cross to {peer}: {}. To keep one here, run `waggle site share {peer} \
-             NAME --direction none`",
+            "these projects stayed here so far, and start to cross to {peer}: {}. To keep one here, run `waggle site unshare {peer} \
+             NAME`",
             listed(projects, &starting)
         ));
     }

@@ -2,12 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use waggle_domain::base::id::TenantId;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::federation::Sharing;
 use waggle_domain::governance::members::{Access, entry_name};
 use waggle_domain::governance::projects::{Decision, Decisions, Edit, List, path_of};
-use waggle_domain::governance::repositories::is_shared_name;
 use waggle_proto::wire::site::{Accept, Project, Terms};
 
 use super::Site;
@@ -24,8 +22,6 @@ pub(super) struct Listing {
     pub(super) list: List,
     /// With only what is new here.
     pub(super) added: Vec<Project>,
-    /// The projects in use, for a list that is new.
-    pub(super) kept: Vec<String>,
     pub(super) warnings: Vec<String>,
     edits: Vec<Edit>,
 }
@@ -91,15 +87,6 @@ fn decisions_in(terms: &Terms, is_new: impl Fn(&str) -> bool) -> Vec<Decision> {
 }
 
 impl Site {
-    /// The shared projects that hold anything, or have members.
-    async fn projects_in_use(&self, tenant: &TenantId) -> Result<Vec<String>, CallError> {
-        let mut names = self.stored_projects(tenant).await?;
-        for (key, entry) in self.directory().sharing(tenant, "").entries().iter() {
-            names.entry(key.to_owned()).or_insert_with(|| entry.name.clone());
-        }
-        Ok(names.into_values().filter(|name| is_shared_name(name)).collect())
-    }
-
     pub(super) async fn plan_listing(
         &self,
         peer: &str,
@@ -108,6 +95,7 @@ impl Site {
         accept: &Accept,
     ) -> Result<Listing, CallError> {
         let tenant = &agreement.tenant;
+        Box::pin(self.list_projects_in_use(tenant)).await?;
         let before = self.projects(tenant).await?;
         let agreed = self.under_terms(peer, agreement);
         let earlier_rules = self.directory().sharing(tenant, peer);
@@ -121,10 +109,6 @@ impl Site {
         };
         if said.is_empty() {
             return Ok(listing);
-        }
-        let listed = Vec::from_iter(said.iter().filter(|one| one.is_listed).map(|one| one.name.clone()));
-        if !before.list().exists() && !listed.is_empty() {
-            self.keep_shared(tenant, listed, &mut listing).await?;
         }
         listing.edits.push(Edit::Follow(Decisions {
             site: peer.to_owned(),
@@ -156,48 +140,6 @@ impl Site {
         listing.warnings.extend(report.warnings);
         listing.list = after.list().clone();
         Ok(listing)
-    }
-
-    /// Without a list every project is shared, and a first one must not end that for work in progress.
-    async fn keep_shared(
-        &self,
-        tenant: &TenantId,
-        listed: Vec<String>,
-        listing: &mut Listing,
-    ) -> Result<(), CallError> {
-        let mut first = listing.list.to_stored();
-        first.shared = Some(listed.clone());
-        let first = List::new(&first);
-        for name in self
-            .projects_in_use(tenant)
-            .await?
-            .into_iter()
-            .filter(|name| !first.admits(name))
-        {
-            match entry_name(&name) {
-                Ok(_) => listing.kept.push(name),
-                Err(_) => listing.warnings.push(format!(
-                    "no list can name {name:?}, so people's new work there becomes personal"
-                )),
-            }
-        }
-        listing
-            .edits
-            .push(Edit::SetList([listed, listing.kept.clone()].concat()));
-        Ok(())
-    }
-
-    /// For a tenant's policy that had no list. It must stay changeable while the tenant's data cannot be read.
-    pub(super) async fn first_list_warning(&self, tenant: &TenantId, edited: &Edited) -> Option<String> {
-        let [before, after] = [&edited.before, &edited.after].map(|projects| projects.list());
-        if !after.exists() {
-            return None;
-        }
-        let mut names = self.projects_in_use(tenant).await.ok()?;
-        names.retain(|name| before.admits(name) && !after.admits(name));
-        (!names.is_empty()).then(|| {
-            format!("people's new work in these projects becomes personal, because the list omits them: {names:?}")
-        })
     }
 
     pub(super) async fn apply_listing(

@@ -9,9 +9,7 @@ use tokio::time::timeout;
 use waggle_config::policy_file::{self, Owner, PolicyFile};
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
-use waggle_domain::base::scope::namespace_of;
 use waggle_domain::cluster::meta::ShardId;
-use waggle_domain::federation::Sharing;
 use waggle_domain::governance::audit::CLUSTER_TENANT;
 use waggle_domain::governance::policy::{Pattern, Policies, Policy};
 use waggle_domain::governance::projects::Projects;
@@ -43,6 +41,10 @@ impl Site {
     pub(crate) async fn administer_policy(&self, request: PolicyRequest) -> Result<PolicyReply, CallError> {
         let meta = self.engine.shard(ShardId::META)?;
         meta.linearizable_read(LEADER_TIMEOUT).await?;
+        // Before format 5 there are no lists.
+        if !request.first_list.is_empty() && self.engine.require_format(FormatVersion::FIFTH).is_err() {
+            return Ok(PolicyReply::default());
+        }
         self.engine.require_format(FormatVersion::SECOND)?;
         let by = request.principal.as_str();
         if let Some(text) = &request.configured {
@@ -62,14 +64,14 @@ impl Site {
         };
         if let Some(tenant) = tenant.as_ref().filter(|_| !request.quotas.is_empty()) {
             let changes = crate::guards::quotas::Changes::parse(&self.under_all_names(tenant, &request.quotas).await?)?;
-            let warnings = self.new_strays(tenant, |policy| changes.apply_to(policy)).await?;
             self.change_policy(by, tenant, |policy| changes.apply_to(policy))
                 .await?;
             tracing::info!(by, %tenant, "changed a quota");
-            return Ok(PolicyReply {
-                warnings,
-                ..PolicyReply::default()
-            });
+            return Ok(PolicyReply::default());
+        }
+        if let Some(tenant) = tenant.as_ref().filter(|_| !request.first_list.is_empty()) {
+            Box::pin(self.give_first_list(tenant, request.first_list)).await?;
+            return Ok(PolicyReply::default());
         }
         if let Some((tenant, asked)) = tenant.as_ref().zip(request.projects.as_ref()) {
             let edit = Request {
@@ -107,18 +109,13 @@ impl Site {
             {
                 self.engine.require_format(FormatVersion::FIFTH)?;
             }
-            let had_list = policy.has_section(waggle_domain::governance::repositories::SECTION);
-            let loses_redaction = policy.has_section("redaction") && !file.policy.has_section("redaction");
-            file.apply_to(policy);
             reply.warnings.clone_from(&file.warnings);
-            reply.warnings.extend(
-                loses_redaction.then(|| "the file has no [redaction], so it removes this policy's masking".to_owned()),
-            );
-            if had_list && !policy.has_section(waggle_domain::governance::repositories::SECTION) {
-                let warning =
-                    "the file has no [repositories], so it removes the list, and every repository is then shared";
-                reply.warnings.push(warning.to_owned());
+            for section in file.kept_in(policy) {
+                reply
+                    .warnings
+                    .push(format!("the file has no [{section}], so that section stays as it is"));
             }
+            file.apply_to(policy);
             reply.due = Some(self.preview(tenant.as_ref(), policy).await);
             if let Some(tenant) = &tenant {
                 let replace = |policy: &mut Policy| file.apply_to(policy);
@@ -128,11 +125,6 @@ impl Site {
                     ..Request::default()
                 };
                 let edited = Box::pin(self.edit_projects(by, tenant, edit)).await?;
-                if !had_list {
-                    reply
-                        .warnings
-                        .extend(Box::pin(self.first_list_warning(tenant, &edited)).await);
-                }
                 reply.warnings.extend(edited.report.warnings);
                 *policy = edited.policy;
             } else {
@@ -151,22 +143,17 @@ impl Site {
         if let Some(given) = &request.namespace {
             let projects = Projects::of(&policies);
             let project = projects.list().resolve(given);
+            let names = projects.list().names_for_rules(project);
             if project != given {
-                let warning = format!("{given:?} is stored as {project:?}, so the rules of that name apply");
-                reply.warnings.push(warning);
+                reply.warnings.push(format!("{given:?} is stored as {project:?}"));
             }
-            let namespace = namespace_of(project);
-            if namespace != project {
+            if names.namespace != project {
+                let namespace = &names.namespace;
                 reply
                     .warnings
                     .push(format!("the namespace of {project:?} is '{namespace}'"));
             }
-            if !policies.has_section(settings::SECTION) {
-                reply
-                    .warnings
-                    .push("no [transcripts] policy is installed, so nothing ages".to_owned());
-            }
-            for one in policy_file::explain(&policies, &namespace) {
+            for one in policy_file::explain(&policies, &names) {
                 reply.settings.push(Setting {
                     name: one.name,
                     value: one.value,
@@ -190,13 +177,6 @@ impl Site {
                 continue;
             }
             for name in self.rule_names(tenant, &pattern, has_quota).await?.into_iter().skip(1) {
-                if name.is_project_name() && setting.limit.is_some() {
-                    let why = format!(
-                        "this project is stored as {:?}, which has no namespace of its own",
-                        name.to_string()
-                    );
-                    return Err(CallError::invalid("namespace", why));
-                }
                 all.extend((!name.is_project_name()).then(|| QuotaSetting {
                     name: name.to_string(),
                     ..setting.clone()
@@ -330,7 +310,7 @@ impl Site {
             None => (self.data_shards(), String::new()),
         };
         let mut sum = SweepReport {
-            ageing: policy.has_section(settings::SECTION),
+            ageing: policy.settings.contains_key(settings::TTL.name),
             ..SweepReport::default()
         };
         for (_, reply) in self.ask_shards(shards, &name, policy, true).await {
@@ -441,9 +421,7 @@ fn strays_of_cluster(directory: &Directory, cluster: &Policy) -> Vec<String> {
             tenant: own.clone(),
             cluster: cluster.clone(),
         };
-        let strays = Projects::of(&policies)
-            .list()
-            .stray_rules(&policies, Sharing::narrower_rules, &BTreeMap::new());
+        let strays = Projects::of(&policies).list().stray_rules(&policies, &BTreeMap::new());
         warnings.extend(strays.iter().map(|stray| format!("in {tenant}, {stray}")));
     }
     if warnings.len() > STRAYS_SHOWN_MAX {

@@ -60,7 +60,7 @@ impl Site {
             .collect())
     }
 
-    /// A new name must not be given blindly. The list and the members stay changeable while the tenant's data cannot be read.
+    /// A new name must not be given blindly. An existing list and the members stay changeable while the tenant's data cannot be read.
     async fn in_use_for(&self, tenant: &TenantId, request: Request<'_>) -> Result<BTreeMap<String, String>, CallError> {
         let keeps_listings = |policy: &Policy| Entries::are_in(policy) || Projects::need_format_9(policy);
         let has_listings_to_keep = self.directory().policies.get(tenant).is_some_and(keeps_listings);
@@ -93,6 +93,7 @@ impl Site {
         tenant: &TenantId,
         request: Request<'_>,
     ) -> Result<Edited, CallError> {
+        Box::pin(self.list_projects_in_use(tenant)).await?;
         self.refresh().await?;
         let in_use = Box::pin(self.in_use_for(tenant, request)).await?;
         loop {
@@ -198,11 +199,9 @@ impl Site {
             ..Request::default()
         };
         let mut warnings = Vec::new();
-        for (tenant, policy) in directory
-            .policies
-            .iter()
-            .filter(|(_, own)| Entries::are_in(own) || Projects::need_format_9(own))
-        {
+        for (tenant, policy) in directory.policies.iter().filter(|(_, own)| {
+            Entries::are_in(own) || Projects::need_format_9(own) || Sharing::peers(own).next().is_some()
+        }) {
             let planned = plan(&directory, tenant, cluster.clone(), format, &BTreeMap::new(), request)?;
             if planned.policy != *policy || planned.before != planned.after {
                 let report = self.edit_projects(by, tenant, request).await?.report;
@@ -235,7 +234,7 @@ fn plan(
         cluster: request.earlier_cluster.unwrap_or(&cluster).clone(),
     };
     let before = Projects::of(&policies);
-    let known_strays = before.list().stray_rules(&policies, Sharing::narrower_rules, in_use);
+    let known_strays = before.list().stray_rules(&policies, in_use);
     policies.cluster = cluster;
     if let Some(first) = request.first {
         first(&mut policies.tenant);
@@ -255,7 +254,6 @@ fn plan(
         in_use,
         sites_of: &sites_of,
         policies: &policies,
-        narrower_shares: Sharing::narrower_rules,
         accepts_new_names: request.accepts_new_names,
     };
     let edited = Projects::of(&policies).edit(&before, request.edits, &circumstances);
@@ -268,7 +266,7 @@ fn plan(
     // A file or a whole list of aliases gives names without a rename. What was stray before must not block every later change.
     let is_file = request.first.is_some();
     if is_file || request.edits.iter().any(|edit| matches!(edit, Edit::SetAliases(_))) {
-        for stray in after.list().stray_rules(&policies, Sharing::narrower_rules, in_use) {
+        for stray in after.list().stray_rules(&policies, in_use) {
             if !known_strays.contains(&stray) {
                 let field = if is_file { "policy" } else { "aliases" };
                 return Err(CallError::invalid(field, format!("refused, because {stray}")));
@@ -277,6 +275,7 @@ fn plan(
         }
     }
     after.store(&mut policies);
+    Sharing::limit_under_all_names(&mut policies.tenant, after.list());
     Ok(Edited {
         before,
         after,

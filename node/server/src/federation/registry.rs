@@ -185,7 +185,6 @@ impl Site {
             ));
         }
         let name = own_name(&self.directory().sites, &invite.name, peer)?;
-        Box::pin(self.withdraw_terms(peer, by)).await?;
         let proposed = match invite.share {
             Some(proposal) => Some(Box::pin(self.propose_terms(peer, proposal)).await?),
             None => None,
@@ -198,8 +197,10 @@ impl Site {
             invite.addresses
         };
         invitation::check_addresses(&addresses).map_err(|why| CallError::invalid("addresses", why))?;
-        self.forget_inherited_rules(peer).await?;
         let secret = invitation::new_secret()?;
+        // Nothing can refuse this invitation any more, so the earlier one can end.
+        Box::pin(self.withdraw_terms(peer, by)).await?;
+        self.forget_inherited_rules(peer).await?;
         let expires = self.engine.clock.wall().plus(ttl.cast_signed() * Millis::SECOND);
         self.change_sites(|sites| {
             sites.name = own_name(sites, &name, peer)?;

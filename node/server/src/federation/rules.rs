@@ -1,12 +1,9 @@
 //! `site share` and `site unshare`. A rule for a renamed project is set under each name that matters.
 
-use std::collections::BTreeMap;
-
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::federation::{Share, Sharing};
-use waggle_domain::governance::policy::{Pattern, Policies, Policy};
-use waggle_domain::governance::projects::Projects;
+use waggle_domain::governance::policy::Pattern;
 use waggle_federation::convert;
 use waggle_proto::wire::site::{self, Shared, Unshare};
 
@@ -62,27 +59,6 @@ impl Site {
         Ok(projects.list().rule_names(pattern, matters))
     }
 
-    /// A wider pattern, such as `clients/*`, is not resolved. So it misses a project that was renamed into it, and the caller is told.
-    pub(super) async fn new_strays(
-        &self,
-        tenant: &TenantId,
-        change: impl FnOnce(&mut Policy),
-    ) -> Result<Vec<String>, CallError> {
-        let mut policies = Policies {
-            tenant: self.directory().policies.get(tenant).cloned().unwrap_or_default(),
-            cluster: self.cluster_policy().await?,
-        };
-        let projects = Projects::of(&policies);
-        let known = projects
-            .list()
-            .stray_rules(&policies, Sharing::narrower_rules, &BTreeMap::new());
-        change(&mut policies.tenant);
-        let found = projects
-            .list()
-            .stray_rules(&policies, Sharing::narrower_rules, &BTreeMap::new());
-        Ok(found.difference(&known).map(ToString::to_string).collect())
-    }
-
     pub(super) async fn share(&self, peer: &str, by: &str, share: site::Share) -> Result<Shared, CallError> {
         let given = convert::rule_of(&share.rule.unwrap_or_default());
         let (pattern, rule) = given.map_err(|why| CallError::invalid("pattern", why))?;
@@ -90,7 +66,14 @@ impl Site {
         self.check_shareable(&tenant, &pattern, rule.send || rule.receive)?;
         let before = self.directory().sharing(&tenant, peer);
         let has_rule = |name: &Pattern| rule_of(&before, name).is_some();
-        let mut patterns = self.rule_names(&tenant, &pattern, has_rule).await?;
+        // A limit on another of its names would narrow this rule again.
+        let is_limited = |name: &Pattern| {
+            before
+                .rule_for_name(&name.to_string())
+                .is_some_and(|own| rule.bits() & !own.bits() != 0)
+        };
+        let matters = |name: &Pattern| has_rule(name) || (!is_wide(&pattern) && is_limited(name));
+        let mut patterns = self.rule_names(&tenant, &pattern, matters).await?;
         // `care/*` neither overrules the rule of `care` itself, nor lifts an exclusion under another of its names.
         let is_excluded = |name: &Pattern| rule_of(&before, name).is_some_and(|own| !own.send && !own.receive);
         if is_wide(&pattern) {
@@ -100,7 +83,9 @@ impl Site {
         let is_format_7 = self.engine.require_format(FormatVersion::SEVENTH).is_ok();
         let set = |sharing: &mut Sharing| {
             for name in &patterns {
-                if is_format_7 {
+                if is_format_7 && share.is_default_direction {
+                    sharing.add_by_default(name.clone(), rule);
+                } else if is_format_7 {
                     sharing.add(name.clone(), rule);
                 } else {
                     sharing.set(name.clone(), Some(rule));
@@ -109,12 +94,16 @@ impl Site {
         };
         let mut after = before.clone();
         set(&mut after);
-        let strays = self.new_strays(&tenant, |policy| *policy = after.clone().into_policy());
-        let strays = strays.await?;
         let options = (share.dry_run, share.send_old_deletions);
         let mut shared = self.change_rules(&tenant, peer, by, options, set).await?;
         shared.warnings.extend(other_names_warning(&patterns));
-        shared.warnings.extend(strays);
+        let is_only_sent =
+            |(name, own): (&Pattern, Share)| own.send && !own.receive && rule_of(&before, name) != Some(own);
+        if share.is_default_direction && after.rules().any(is_only_sent) {
+            shared.warnings.push(format!(
+                "a read-only project is only sent, because anybody at {peer} could change it; --direction both allows that"
+            ));
+        }
         if rule.send || rule.receive {
             let missing = self.missing_transit(&tenant, peer, &after, &patterns);
             shared
@@ -134,19 +123,20 @@ impl Site {
         let mut patterns = self.projects(&tenant).await?.list().rule_names(&pattern, |_| true);
         // `care/*` takes along only the rule that was set with it.
         patterns.retain(|name| !is_wide(&pattern) || rule_of(&before, name) == rule_of(&before, &pattern));
-        if patterns.iter().all(|name| rule_of(&before, name).is_none()) {
-            let why = format!(
-                "there is no rule for '{pattern}'; see `waggle site show {peer}`. To exclude it from a wider rule, share it with \
-                 --direction none"
-            );
-            return Err(CallError::rejected("not_found", why));
+        patterns.retain(|name| *name == pattern || before.covering(name).is_some());
+        // `care/*` leaves the rule of `care` itself, also under the project's other names.
+        if is_wide(&pattern) && rule_of(&before, &sibling(&pattern)).is_some() {
+            patterns.truncate(1);
         }
-        patterns.retain(|name| *name == pattern || rule_of(&before, name).is_some());
-        // If `care/*` has a rule too, that takes over under the other names.
-        let remaining = rule_of(&before, &sibling(&pattern));
+        // Removing the rule would let a wider one, or the next invitation, share the project again.
+        let is_format_7 = self.engine.require_format(FormatVersion::SEVENTH).is_ok();
         let remove = |sharing: &mut Sharing| {
             for name in &patterns {
-                sharing.set(name.clone(), remaining.filter(|_| *name != pattern));
+                if is_format_7 {
+                    sharing.add(name.clone(), Share::default());
+                } else {
+                    sharing.set(name.clone(), Some(Share::default()));
+                }
             }
         };
         let mut shared = self.change_rules(&tenant, peer, by, (false, false), remove).await?;

@@ -1,10 +1,9 @@
 //! The settings that a tenant's own administrators change: its projects, their members, and who administers it.
 
-use waggle_config::policy_file::{self, Owner};
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::governance::policy::{Pattern, Policy};
-use waggle_domain::governance::projects::{Edit, Projects};
+use waggle_domain::governance::projects::Edit;
 use waggle_proto::wire::PolicyReply;
 use waggle_proto::wire::team_change::Change;
 
@@ -36,16 +35,6 @@ fn set_administrator(policy: &mut Policy, id: &str, is_one: bool) {
     }
 }
 
-/// A gateway of an earlier release sends the whole list as a policy file.
-fn edits_of_file(text: &str) -> Result<Vec<Edit>, CallError> {
-    let file = policy_file::parse(text, Owner::Tenant);
-    let file = file.map_err(|problems| CallError::invalid("repositories", problems.join("; ")))?;
-    let list = Projects::of_tenant(&file.policy).list().to_stored();
-    let mut edits = vec![Edit::SetAliases(list.aliases), Edit::SetDescriptions(list.descriptions)];
-    edits.extend(list.shared.map(Edit::SetList));
-    Ok(edits)
-}
-
 impl Site {
     pub(super) async fn change_team(
         &self,
@@ -66,7 +55,6 @@ impl Site {
         let changed = match change {
             Change::Members(asked) => return edit(vec![Edit::Members(asked.name.clone(), asked.read()?)]).await,
             Change::Confirm(name) => return edit(vec![Edit::Confirm(name)]).await,
-            Change::Repositories(text) => return edit(edits_of_file(&text)?).await,
             Change::Promote(id) => {
                 let known = self
                     .refresh()

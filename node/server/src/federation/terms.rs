@@ -9,6 +9,7 @@ use waggle_domain::base::id::TenantId;
 use waggle_domain::base::owner::PERSONAL;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::federation::{OfficeRole, Rules, Share, Sharing};
+use waggle_domain::governance::members::Access;
 use waggle_domain::governance::policy::{Pattern, Policy};
 use waggle_domain::governance::projects::path_of;
 use waggle_domain::governance::repositories::ALL;
@@ -31,17 +32,27 @@ pub(super) struct Agreement {
     warnings: Vec<String>,
     /// What the other site is from now on.
     role: Option<OfficeRole>,
+    /// It replaces an invitation that nobody has accepted.
+    withdraws_offer: bool,
+    /// The other site is a partner, which knows nothing of this site's members.
+    protects_read_only: bool,
 }
 
 impl Agreement {
     /// What an operator has excluded or limited to one direction stays so.
     fn apply_to(&self, sharing: &mut Sharing) {
+        if self.withdraws_offer {
+            withdraw(sharing);
+        }
         sharing.set_role(self.role);
         let before = sharing.clone();
         for (pattern, share) in &self.rules {
             let known = before.covering(pattern).unwrap_or(*share);
-            if known.send && known.receive {
-                sharing.add(pattern.clone(), Share::from_bits(share.bits() | known.bits()));
+            let both = Share::from_bits(share.bits() | known.bits());
+            if known.send && known.receive && self.protects_read_only {
+                sharing.add_by_default(pattern.clone(), both);
+            } else if known.send && known.receive {
+                sharing.add(pattern.clone(), both);
             }
         }
         sharing.set_offered(true);
@@ -51,28 +62,31 @@ impl Agreement {
     }
 }
 
+/// A new invitation replaces one that nobody has accepted, and so do its terms. Exclusions stay.
+fn withdraw(sharing: &mut Sharing) {
+    for (pattern, share) in sharing.to_rules() {
+        let is_read_only = sharing.entries().access(path_of(&pattern.to_string())) == Access::ReadOnly;
+        if share.send && (share.receive || is_read_only) {
+            sharing.set(pattern, None);
+        }
+    }
+    sharing.set_offered(false);
+    sharing.set_role(None);
+}
+
 impl Site {
-    /// A new invitation replaces one that nobody has accepted, and so do its terms. Exclusions stay.
-    pub(super) async fn withdraw_terms(&self, peer: &str, by: &str) -> Result<(), CallError> {
+    fn has_open_offer(&self, tenant: &TenantId, peer: &str) -> bool {
         let directory = self.directory();
-        if directory
+        let is_invited = directory
             .sites
             .peer(peer)
-            .is_none_or(|known| !known.fingerprint.is_empty())
-        {
-            return Ok(());
-        }
-        let withdraw = |sharing: &mut Sharing| {
-            for (pattern, share) in sharing.to_rules() {
-                if share.send && share.receive {
-                    sharing.set(pattern, None);
-                }
-            }
-            sharing.set_offered(false);
-            sharing.set_role(None);
-        };
-        for tenant in directory.tenants(peer) {
-            if directory.sharing(&tenant, peer).is_offered() {
+            .is_some_and(|known| known.fingerprint.is_empty());
+        is_invited && directory.sharing(tenant, peer).is_offered()
+    }
+
+    pub(super) async fn withdraw_terms(&self, peer: &str, by: &str) -> Result<(), CallError> {
+        for tenant in self.directory().tenants(peer) {
+            if self.has_open_offer(&tenant, peer) {
                 self.change_rules(&tenant, peer, by, (false, false), withdraw).await?;
             }
         }
@@ -82,9 +96,14 @@ impl Site {
     /// The terms of a new invitation, with what they let leave.
     pub(super) async fn propose_terms(&self, peer: &str, proposal: Proposal) -> Result<(Agreement, Offer), CallError> {
         let tenant = self.tenant(&proposal.tenant).await?;
+        Box::pin(self.list_projects_in_use(&tenant)).await?;
         let projects = self.projects(&tenant).await?;
         let list = projects.list().to_stored();
-        let link = self.directory().sharing(&tenant, peer);
+        let withdraws_offer = self.has_open_offer(&tenant, peer);
+        let mut link = self.directory().sharing(&tenant, peer);
+        if withdraws_offer {
+            withdraw(&mut link);
+        }
         for name in &proposal.patterns {
             self.check_shareable(&tenant, &pattern_of(name)?, true)?;
         }
@@ -92,12 +111,13 @@ impl Site {
         let mut warnings = Vec::new();
         let mut listed = Vec::new();
         if proposal.team {
-            let why = "this tenant has no list of shared projects; make one with `waggle project add`, or name them with --share";
-            let entries = list
-                .shared
-                .as_ref()
-                .filter(|listed| listed.iter().all(|entry| entry != "*"));
-            for entry in entries.ok_or_else(|| CallError::invalid("team", why))? {
+            let why =
+                "this tenant lists no project by name; add some with `waggle project add`, or name them with --share";
+            let entries = Vec::from_iter(list.shared.iter().filter(|entry| *entry != "*"));
+            if entries.is_empty() {
+                return Err(CallError::invalid("team", why));
+            }
+            for entry in entries {
                 match self.usable(entry) {
                     Ok(_) => listed.push(entry),
                     Err(warning) => warnings.push(warning),
@@ -171,16 +191,12 @@ impl Site {
         };
         let mut agreement = self.check_terms(&terms, proposal.without_names).await?;
         agreement.role = link.role().or(terms.decides_projects.then_some(OfficeRole::Invited));
+        agreement.withdraws_offer = withdraws_offer;
+        agreement.protects_read_only = !proposal.team;
         let mut shared = self.preview_terms(peer, &agreement).await?;
         terms.memories = shared.outbound.iter().map(|planned| planned.memories).sum();
         terms.turns = shared.outbound.iter().map(|planned| planned.turns).sum();
         let agreed = self.under_terms(peer, &agreement);
-        // An exclusion of `clients/*` misses a project that was renamed into it, which these terms would share under its stored name.
-        let strays = self.new_strays(&tenant, |policy| *policy = agreed.clone().into_policy());
-        let strays = strays.await?;
-        if !strays.is_empty() {
-            return Err(CallError::invalid("patterns", strays.join("; ")));
-        }
         if proposal.team {
             terms.access = access_of(&agreed);
         }
@@ -317,6 +333,6 @@ fn pattern_of(name: &str) -> Result<Pattern, CallError> {
 }
 
 /// A name from a peer as one word of a shell command.
-pub(super) fn quoted(name: impl ToString) -> String {
+pub(crate) fn quoted(name: impl ToString) -> String {
     format!("'{}'", name.to_string().replace('\'', r"'\''"))
 }

@@ -25,7 +25,7 @@ pub(crate) struct WriteAccess(Option<Permissions>);
 impl WriteAccess {
     pub(crate) async fn of(call: &Call) -> Result<Self, CallError> {
         let view = call.current_view().await?;
-        // An agent is only spared the words of end users. It may change a memory of theirs whose ID it has.
+        // A call is only spared the words of end users. It may change a memory of theirs whose ID it has.
         Ok(Self(view.map(|view| view.hiding_end_users(false))))
     }
 
@@ -91,7 +91,7 @@ impl WriteAccess {
         if key == ALL || (key.is_empty() && call.is_for_team) {
             return Ok(());
         }
-        // A rule for `.all` is for the team's lines. A new one without a project would reach every end user.
+        // A rule for `.all` is for the team's lines, and a write without a project needs one for `default`.
         if key.is_empty() && !view.allows(Right::Write, &namespace_of("")) {
             return Err(refusal(view, project, Denial::Rules));
         }
@@ -140,7 +140,7 @@ async fn is_known(call: &Call, standings: &Standings, key: String) -> Result<boo
     if standings.projects().narrowest(&key).is_some() || list.has_entry(&key) {
         return Ok(true);
     }
-    if list.exists() && !list.has_entry("*") {
+    if !list.has_entry("*") {
         return Ok(list.admits(&key));
     }
     call.read_few(move |_, rows| Ok(rows.project(&key).is_some())).await

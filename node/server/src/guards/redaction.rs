@@ -10,12 +10,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use waggle_domain::base::id::MemoryId;
-use waggle_domain::base::scope::namespace_of;
 use waggle_domain::federation::{Batch, Refusal};
-use waggle_domain::governance::policy::Policies;
+use waggle_domain::governance::projects::PolicyView;
 use waggle_domain::governance::redaction::SECTION;
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_formats::redaction::{Error, Pass, covers};
+use waggle_formats::redaction::{Error, Pass, Texts};
 use waggle_proto::wire::ObserveReply;
 
 use crate::call::Call;
@@ -39,11 +38,8 @@ pub(crate) async fn apply<R: Redactable>(engine: &Arc<Engine>, request: R) -> Re
     };
     let call = Call::new(engine, context)?;
     let policies = policies(&call).await?;
-    if !policies.has_section(SECTION) {
-        return Ok((request, 0));
-    }
-    let namespaces = namespaces(&call, target).await?;
-    redact(&call, policies, namespaces, request).await
+    let projects = projects(&call, target).await?;
+    redact(&call, policies, projects, request).await
 }
 
 /// Puts the number of masked places into the one response that has a field for it.
@@ -54,9 +50,9 @@ pub(crate) fn report(response: &mut dyn Any, masked: usize) {
 }
 
 /// The tenant's policies, including every change that was acknowledged before this call.
-pub(crate) async fn policies(call: &Call) -> Result<Policies, CallError> {
+pub(crate) async fn policies(call: &Call) -> Result<Arc<PolicyView>, CallError> {
     catch_up(call).await?;
-    call.read_few(|_, rows| Ok(rows.settings())).await
+    call.read_few(|_, rows| Ok(rows.policy_view())).await
 }
 
 /// A new leader may not have applied the last policy of its predecessor. Waits for that, once per term.
@@ -71,10 +67,10 @@ pub(crate) async fn catch_up(call: &Call) -> Result<(), CallError> {
     Ok(())
 }
 
-/// The namespaces that a write goes to: two for a link between namespaces, none if its target does not exist.
-pub(crate) async fn namespaces(call: &Call, target: Target) -> Result<Vec<String>, CallError> {
+/// The projects that a write goes to: two for a link between projects, none if its target does not exist.
+pub(crate) async fn projects(call: &Call, target: Target) -> Result<Vec<String>, CallError> {
     let memories = match target {
-        Target::Project(project) => return Ok(vec![namespace_of(&project)]),
+        Target::Project(project) => return Ok(vec![project]),
         Target::Memory(id) => vec![id],
         Target::Link(id) => {
             let link = call.read_few(move |_, rows| Ok(rows.link(id))).await?;
@@ -82,10 +78,9 @@ pub(crate) async fn namespaces(call: &Call, target: Target) -> Result<Vec<String
         }
     };
     call.read_few(move |_, rows| {
-        let projects = memories.iter().filter_map(|id| project_of(rows, *id));
-        let mut namespaces: Vec<String> = projects.map(|project| namespace_of(&project)).collect();
-        namespaces.dedup();
-        Ok(namespaces)
+        let mut projects = Vec::from_iter(memories.iter().filter_map(|id| project_of(rows, *id)));
+        projects.dedup();
+        Ok(projects)
     })
     .await
 }
@@ -96,21 +91,18 @@ pub(crate) fn project_of(rows: TenantRows<'_>, id: MemoryId) -> Option<String> {
 
 pub(crate) async fn redact<R: Redactable>(
     call: &Call,
-    policies: Policies,
-    namespaces: Vec<String>,
+    policies: Arc<PolicyView>,
+    projects: Vec<String>,
     mut request: R,
 ) -> Result<(R, usize), CallError> {
-    if !namespaces.iter().any(|namespace| covers(&policies, namespace)) {
-        return Ok((request, 0));
-    }
     let bytes = request.encoded_len();
     call.engine
         .with_text(&call.flow, bytes, move |engine| {
-            let masked = with_pass(engine, &policies, |pass| -> Result<usize, Error> {
-                for namespace in &namespaces {
-                    request.redact(pass, namespace)?;
+            let masked = with_pass(engine, &policies, Texts::New, |pass| -> Result<usize, Error> {
+                for project in &projects {
+                    request.redact(pass, project)?;
                 }
-                Ok(pass.masked())
+                Ok(pass.masked() - pass.private())
             })?;
             Ok((request, masked))
         })
@@ -118,10 +110,15 @@ pub(crate) async fn redact<R: Redactable>(
 }
 
 /// Runs `work` with a pass that has a time limit, and counts its matches. Blocks.
-pub(crate) fn with_pass<T>(engine: &Engine, policies: &Policies, work: impl FnOnce(&mut Pass<'_>) -> T) -> T {
+pub(crate) fn with_pass<T>(
+    engine: &Engine,
+    policies: &PolicyView,
+    texts: Texts,
+    work: impl FnOnce(&mut Pass<'_>) -> T,
+) -> T {
     let deadline = engine.clock.monotonic().saturating_add(TIME_MAX);
     let is_late = || engine.clock.monotonic() > deadline;
-    let mut pass = Pass::new(policies, &is_late);
+    let mut pass = Pass::new(policies, texts, &is_late);
     let result = work(&mut pass);
     for ((_, action), count) in pass.counts() {
         metrics::counter!("waggle_node_redaction_matches_total", "action" => action.word()).increment(*count);
@@ -131,9 +128,9 @@ pub(crate) fn with_pass<T>(engine: &Engine, policies: &Policies, work: impl FnOn
 
 /// Moves the records of a peer's batch that would be masked or refused here to its quarantine, which keeps no text. Blocks.
 pub(crate) fn screen(engine: &Engine, rows: TenantRows<'_>, mut batch: Batch) -> Batch {
-    let policies = rows.settings();
-    if policies.has_section(SECTION) {
-        with_pass(engine, &policies, |pass| {
+    let policies = rows.policy_view();
+    if policies.settings.has_section(SECTION) {
+        with_pass(engine, &policies, Texts::Stored, |pass| {
             for shipped in std::mem::take(&mut batch.records) {
                 if pass.admits(&shipped.record) {
                     batch.records.push(shipped);

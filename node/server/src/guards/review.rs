@@ -1,6 +1,8 @@
 //! Decides which conversations and deletions wait for approval, and which writes never do. Only the leader knows who is
 //! the same person, so the command carries the decision.
 
+use std::collections::BTreeSet;
+
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{MemoryId, TurnId};
 use waggle_domain::base::owner::person_of;
@@ -8,14 +10,17 @@ use waggle_domain::base::scope::{name_key, namespace_of};
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::approval::{Review, SECTION, Status};
 use waggle_domain::graph::memory::Memory;
+use waggle_domain::graph::record::Record;
 use waggle_domain::graph::transcript::storage::TurnChange;
 use waggle_domain::state::clear::ClearTarget;
 use waggle_domain::state::command::Command;
+use waggle_domain::state::guards::{self, Permission};
 use waggle_domain::state::handoff::StoreMessages;
+use waggle_domain::state::min_format::upgrade_required;
 use waggle_domain::state::outcome::Rejection;
 use waggle_domain::state::tables::typed::TenantRows;
 
-use super::approvals::holds;
+use super::permissions::projects_of;
 use crate::call::{Call, ReadAccess};
 use crate::error::CallError;
 
@@ -74,6 +79,42 @@ pub(crate) async fn decide(call: &Call, command: Command) -> Result<Command, Cal
         .await
 }
 
+/// Before format 10, apply holds a write only by its namespace. One that must wait under another name of its project is refused.
+pub(crate) async fn refuse_if_not_holdable(call: &Call, command: &Command) -> Result<(), CallError> {
+    let format = call.engine.placement.load().format;
+    if format >= FormatVersion::TENTH || call.rights.viewer.is_privileged || !has_approvals(call).await? {
+        return Ok(());
+    }
+    let guards = command.guards();
+    let (mut projects, mut items) = (BTreeSet::new(), Vec::new());
+    match (command, guards.permission) {
+        _ if guards.approval == guards::Approval::Immediate => return Ok(()),
+        (Command::ImportRecords(import), _) => {
+            projects.extend(import.records.iter().filter_map(Record::project).map(name_key));
+        }
+        (_, Permission::Project(project)) => projects.extend([name_key(project)]),
+        (_, Permission::Items(named)) => items = named,
+        (_, Permission::Unrestricted) => return Ok(()),
+    }
+    let whole = call.with_access(ReadAccess::WholeTenant);
+    whole
+        .read(move |_, rows| {
+            projects.extend(
+                projects_of(rows, &items)
+                    .unwrap_or_default()
+                    .iter()
+                    .map(|name| name_key(name)),
+            );
+            let policies = rows.policy_view();
+            let is_missed = |key: &String| policies.held_as(key).is_some_and(|name| name != namespace_of(key));
+            if projects.iter().any(is_missed) {
+                return Err(upgrade_required(FormatVersion::TENTH, format).into());
+            }
+            Ok(())
+        })
+        .await
+}
+
 async fn has_approvals(call: &Call) -> Result<bool, CallError> {
     Ok(call.engine.placement.load().may_use(FormatVersion::FOURTH)
         && call
@@ -126,9 +167,9 @@ pub(crate) async fn check_clear(call: &Call, target: ClearTarget) -> Result<(), 
             ClearTarget::Project(project) => (Some(project), None),
             ClearTarget::Session { project, session } => (project.as_ref(), Some(session)),
         };
-        let (policies, is_chosen) = (rows.settings(), |id: &String| session.is_none_or(|session| session == id));
+        let (policies, is_chosen) = (rows.policy_view(), |id: &String| session.is_none_or(|session| session == id));
         let mut keys = project.map_or_else(|| rows.project_keys("", usize::MAX), |name| vec![name_key(name)]);
-        keys.retain(|key| person_of(key).is_none() && holds(&policies, &namespace_of(key)));
+        keys.retain(|key| person_of(key).is_none() && policies.held_as(key).is_some());
         keys.retain(|key| session.is_none_or(|session| rows.session(key, session).is_some()));
         let has_foreign = |key: &String| {
             let sessions = rows.sessions(Some(key), usize::MAX).into_iter().map(|session| session.session_id).filter(is_chosen);

@@ -3,12 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::Principal;
 use waggle_domain::base::owner::person_of;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::viewer::Viewer;
-use waggle_domain::graph::attributes::MemoryAttributes;
 use waggle_domain::graph::record::Record;
 use waggle_domain::state::clear::ClearTarget;
 use waggle_domain::state::command::Command;
@@ -70,27 +68,6 @@ async fn authorize_clear(call: &Call, target: &ClearTarget) -> Result<(), CallEr
         // A session without a project has been split into those that the caller may clear.
         ClearTarget::All | ClearTarget::Session { .. } => Ok(()),
     }
-}
-
-/// Keeps the memories that a call stores for every repository from end users.
-pub(crate) fn with_audience(call: &Call, mut command: Command) -> Command {
-    if !call.is_for_team || call.engine.require_format(FormatVersion::SIXTH).is_err() {
-        return command;
-    }
-    let audience = MemoryAttributes::default().for_team().to_tags();
-    if let Command::ImportRecords(import) = &mut command {
-        for record in &mut import.records {
-            if let Record::Memory(record) = record
-                && record.memory.scope.project_key().is_empty()
-            {
-                record.memory.tags.extend(audience.clone());
-            }
-        }
-    }
-    for new in super::new_memories(&mut command) {
-        new.tags.extend(audience.clone());
-    }
-    command
 }
 
 /// The projects of the items that exist, and whether all do.

@@ -108,7 +108,7 @@ pub(crate) fn tenants(engine: &Engine, shard: ShardId) -> Result<Vec<TenantId>, 
 fn when(rows: TenantRows<'_>, topic: Topic) -> Due {
     let has_work = match topic {
         _ if rows.state().counters.turns == 0 => false,
-        Topic::Ageing => rows.settings().has_section(settings::SECTION),
+        Topic::Ageing => settings::any_ages(&rows.settings()),
         _ => rows.unindexed_turns() > 0 || !due_queues(rows, &[Queue::Compress], Millis(i64::MAX)).is_empty(),
     };
     if has_work { Due::Now } else { Due::Never }
@@ -168,7 +168,7 @@ async fn run(
         .await?;
     let mut sweep = Sweep {
         report: SweepReport {
-            ageing: policies.has_section(settings::SECTION),
+            ageing: settings::any_ages(&policies),
             ..SweepReport::default()
         },
         batch_rows: usize::try_from(settings::SWEEP_ROWS.get(&policies, "")).unwrap_or(1),
@@ -199,7 +199,8 @@ fn due_queues(rows: TenantRows<'_>, queues: &[Queue], now: Millis) -> Vec<(Queue
     let mut due = Vec::new();
     for queue in queues {
         for (namespace, _) in &totals {
-            if let Some(cutoff) = queue.cutoff(&policies, namespace, now)
+            if (*queue == Queue::Compress || settings::ages(&policies, namespace))
+                && let Some(cutoff) = queue.cutoff(&policies, namespace, now)
                 && !rows.queued(*queue, namespace, Millis(i64::MIN)..cutoff, 1).is_empty()
             {
                 due.push((*queue, namespace.clone(), cutoff));

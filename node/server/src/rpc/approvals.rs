@@ -52,10 +52,13 @@ async fn decide(engine: &Arc<Engine>, mut request: DecideApprovalRequest) -> Res
     let call = Call::new(engine, request.context.take())?.without_request();
     call.linearize().await?;
     let id = request.id;
-    let (policies, approvals) = call.read(|_, rows| Ok((rows.settings(), rows.approvals()))).await?;
-    let namespace = approvals.find(id).map(|approval| approval.namespace.clone());
-    let namespace = namespace.ok_or_else(|| CallError::rejected("not_found", format!("no approval '{id}'")))?;
-    let (request, _) = redaction::redact(&call, policies, vec![namespace], request).await?;
+    let (policies, approvals) = call.read(|_, rows| Ok((rows.policy_view(), rows.approvals()))).await?;
+    let Some(approval) = approvals.find(id) else {
+        return Err(CallError::rejected("not_found", format!("no approval '{id}'")));
+    };
+    let mut projects = approval.projects.clone();
+    projects.push(approval.namespace.clone());
+    let (request, _) = redaction::redact(&call, policies, projects, request).await?;
     let command = Command::Decide(Decide {
         tenant: call.tenant.clone(),
         id,

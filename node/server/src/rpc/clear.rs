@@ -33,16 +33,21 @@ const PAGE: usize = 500;
 pub(super) async fn handle(engine: &Arc<Engine>, request: ClearRequest) -> Result<ClearReply, CallError> {
     let call = Call::new(engine, request.context.clone())?.with_access(ReadAccess::WritableTranscripts);
     let target = target_of(&request)?;
+    call.linearize().await?;
+    let named = under_all_names(&call, target.clone()).await?;
     if request.dry_run || !request.confirm {
-        call.linearize().await?;
-        let counted = target.clone();
-        let counts = call.read(move |_, rows| Ok(counts(rows, &counted))).await?;
+        let counted = named.clone();
+        let counts = call.read(move |_, rows| Ok(counts_of_all(rows, &counted))).await?;
         let mut sites = Vec::new();
         // A confined key sees no record of federation, and learns nothing of a scope that it cannot read.
         if counts != Cleared::default() {
             sites.extend(
                 call.with_access(ReadAccess::WholeTenant)
-                    .read(move |_, rows| Ok(sites_losing(rows, &target)))
+                    .read(move |_, rows| {
+                        Ok(BTreeSet::from_iter(
+                            named.iter().flat_map(|one| sites_losing(rows, one)),
+                        ))
+                    })
                     .await?,
             );
         }
@@ -58,8 +63,11 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ClearRequest) -> Resul
     }
     let mut sum = Cleared::default();
     let mut from = None;
-    crate::guards::review::check_clear(&call, target.clone()).await?;
-    let mut targets = visible_parts(&call, target.clone()).await?;
+    let mut targets = Vec::new();
+    for one in named {
+        crate::guards::review::check_clear(&call, one.clone()).await?;
+        targets.extend(visible_parts(&call, one).await?);
+    }
     let is_split = targets != [target];
     for number in 0..STEPS_MAX {
         let Some(target) = targets.last() else {
@@ -97,12 +105,41 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ClearRequest) -> Resul
     ))
 }
 
+/// A joined project has memory under several names. The other names count as far as the caller may write there.
+async fn under_all_names(call: &Call, target: ClearTarget) -> Result<Vec<ClearTarget>, CallError> {
+    let (ClearTarget::Project(project)
+    | ClearTarget::Session {
+        project: Some(project), ..
+    }) = &target
+    else {
+        return Ok(vec![target]);
+    };
+    let key = name_key(project);
+    let view = call.current_view().await?;
+    let mut targets = Vec::new();
+    for name in call.read_few(move |_, rows| Ok(rows.other_names(&key))).await? {
+        if view
+            .as_ref()
+            .is_none_or(|view| view.allows_project(Right::Write, &name))
+        {
+            targets.push(match &target {
+                ClearTarget::Session { session, .. } => ClearTarget::Session {
+                    project: Some(name),
+                    session: session.clone(),
+                },
+                ClearTarget::Project(_) | ClearTarget::All => ClearTarget::Project(name),
+            });
+        }
+    }
+    targets.push(target);
+    Ok(targets)
+}
+
 /// A session without a project is cleared in every project, except in those to which the caller may not write.
 async fn visible_parts(call: &Call, target: ClearTarget) -> Result<Vec<ClearTarget>, CallError> {
     let ClearTarget::Session { project: None, session } = target.clone() else {
         return Ok(vec![target]);
     };
-    call.linearize().await?;
     let caller = call.clone();
     call.with_access(ReadAccess::WholeTenant)
         .read(move |_, rows| {
@@ -186,6 +223,14 @@ fn unconfirmed(counts: &Cleared) -> String {
         counts.turns,
         counts.sessions
     )
+}
+
+fn counts_of_all(rows: TenantRows<'_>, targets: &[ClearTarget]) -> Cleared {
+    let mut sum = Cleared::default();
+    for target in targets {
+        add(&mut sum, counts(rows, target));
+    }
+    sum
 }
 
 /// What a clearing would erase: from counters, but for a session, whose memories are looked at.

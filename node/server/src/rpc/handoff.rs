@@ -2,6 +2,7 @@
 //! step is a command of its own that changes nothing when it is repeated, so a hand-off that ended anywhere is completed
 //! by sending it again.
 
+mod cleaning;
 mod extraction;
 pub(super) mod home;
 mod input;
@@ -53,18 +54,14 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: HandoffRequest) -> Res
     });
     let call = Call::new(engine, context)?.with_access(ReadAccess::WritableTranscripts);
     let scope = wire::scope_of(request.scope)?;
-    let now = engine.clock.wall();
-    let (mut messages, repeated) = input::checked(request.messages, request.first_position, now)?;
+    input::check_count(request.messages.len())?;
     let time = Duration::from_millis(request.time_ms).min(TIME_MAX);
     let mut handoff = Handoff {
         until: engine.clock.monotonic().saturating_add(time),
         call,
         scope,
         episodes: request.episodes,
-        reply: HandoffReply {
-            records_skipped: repeated,
-            ..HandoffReply::default()
-        },
+        reply: HandoffReply::default(),
     };
     handoff.call.linearize().await?;
     if let Some(home) = home::elsewhere(&handoff.call, &handoff.scope).await? {
@@ -72,7 +69,24 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: HandoffRequest) -> Res
     }
     let access = WriteAccess::of(&handoff.call).await?;
     access.require_membership(&handoff.scope.project)?;
-    messages = input::settle_identities(&handoff.call, &handoff.scope, messages).await?;
+    let given = (request.messages, request.first_position);
+    let cleaned = Box::pin(cleaning::clean(
+        &handoff.call,
+        &handoff.scope,
+        given,
+        &mut handoff.reply,
+    ))
+    .await?;
+    let (messages, repeated) = input::checked(cleaned, request.first_position, engine.clock.wall())?;
+    handoff.reply.records_skipped += repeated;
+    if request.lists_new {
+        let indexes = Vec::from_iter(messages.iter().map(|message| message.index));
+        let known = input::known(&handoff.call, &handoff.scope, messages).await?;
+        let new = indexes.into_iter().filter(|index| !known.contains_key(index));
+        handoff.reply.new_messages = new.map(count).collect();
+        return Ok(handoff.reply);
+    }
+    let mut messages = input::settle_identities(&handoff.call, &handoff.scope, messages).await?;
     let continues = !handoff.scope.session_id.is_empty() || request.first_position > 0;
     let mut sequence = Sequence::read(&handoff.call, &handoff.scope, &messages, continues).await?;
     if handoff.episodes {

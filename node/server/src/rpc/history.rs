@@ -75,7 +75,10 @@ fn of_memory(engine: &Engine, rows: TenantRows<'_>, memory: &Memory, depth_max: 
     let mut shown = related.clone();
     shown.push(memory.clone());
     let evidence = rows.evidence_of(memory, EVIDENCE_MAX);
-    let records: Vec<_> = evidence.into_iter().map(|(_, evidence)| evidence).collect();
+    let records: Vec<_> = evidence
+        .into_iter()
+        .map(|(_, evidence)| waggle_recall::turns::blank_quote(rows, evidence))
+        .collect();
     let mut view = views::full(rows, memory, now);
     let with_evidence = wire::memory(memory, &records, now);
     view.evidence.clear();

@@ -158,15 +158,12 @@ pub(super) fn sentence_entries(engine: &Engine, rows: TenantRows<'_>, memory: &M
         return Vec::new();
     };
     // Its turn may be older than a redaction rule.
-    let is_clean = with_pass(engine, &rows.settings(), |pass| {
-        pass.text(
-            &super::store_memory::namespace_of(&memory.scope.project),
-            "content",
-            &mut sentence,
-        )
-        .is_ok()
-            && pass.masked() == 0
-    });
+    let is_clean = with_pass(
+        engine,
+        &rows.policy_view(),
+        waggle_formats::redaction::Texts::New,
+        |pass| pass.text(&memory.scope.project, "content", &mut sentence).is_ok() && pass.masked() == 0,
+    );
     let mut facts = LineFacts::default();
     facts.sentence = is_clean.then_some(sentence);
     facts.entries(&memory.label, &memory.content)

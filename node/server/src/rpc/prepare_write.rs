@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use waggle_domain::base::scope::namespace_of;
 use waggle_proto::wire::{PrepareWriteReply, PrepareWriteRequest};
 
 use crate::call::Call;
@@ -16,22 +17,29 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: PrepareWriteRequest) -
         return Err(CallError::invalid("write", "is missing"));
     };
     let policies = redaction::policies(&call).await?;
-    let mut namespaces = redaction::namespaces(&call, target.clone()).await?;
-    if namespaces.is_empty() {
+    let mut projects = redaction::projects(&call, target.clone()).await?;
+    if projects.is_empty() {
         // A deposed leader does not know new memories, and its answer would make the gateway skip the hooks.
         call.linearize().await?;
-        namespaces = redaction::namespaces(&call, target).await?;
+        projects = redaction::projects(&call, target).await?;
     }
-    let namespace = namespaces.first().cloned().unwrap_or_default();
-    let auto_extract = policies.number("transcripts.auto_extract", &namespace) == Some(1);
-    let holds = crate::guards::approvals::holds(&policies, &namespace);
+    let namespace = projects
+        .first()
+        .map(|project| namespace_of(project))
+        .unwrap_or_default();
+    let project = projects.first().cloned().unwrap_or_default();
+    let auto_extract = policies.settings.number("transcripts.auto_extract", &namespace) == Some(1);
+    let holds = policies.held_as(&project).is_some();
+    let mut masked = 0;
     if request.redact {
-        write = redaction::redact(&call, policies, namespaces, write).await?.0;
+        (write, masked) = redaction::redact(&call, policies, projects, write).await?;
     }
     Ok(PrepareWriteReply {
         write: Some(write),
         namespace,
+        project,
         auto_extract,
         holds,
+        is_masked: masked > 0,
     })
 }

@@ -116,16 +116,13 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
 }
 
 /// A chat starts with a briefing that names nothing. In a company with many projects, a sample of them all would crowd out what is
-/// known about the person. `None` for a service, and in a tenant that lists no projects.
+/// known about the person. `None` for a service.
 async fn personal_projects(call: &Call) -> Result<Option<Vec<String>>, CallError> {
     let Some(person) = &call.rights.viewer.person else {
         return Ok(None);
     };
     let own = person.project();
     call.read_few(move |_, rows| {
-        if !rows.project_settings().list().exists() {
-            return Ok(None);
-        }
         let mut keys = rows.project_keys(&own, PERSONAL_PROJECTS_MAX);
         keys.retain(|key| key.starts_with(&own));
         keys.push(ALL.to_owned());

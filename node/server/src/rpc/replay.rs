@@ -41,7 +41,6 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ReplayRequest) -> Resu
     let call = Call::new(engine, request.context)?;
     let start = wire::memory_id("memory_id", &request.memory_id)?;
     let mut page = Page {
-        hides_deleted: request.around > 0 || request.is_recall || call.is_agent,
         full: request.full || request.around > 0,
         entry_bytes_max: usize::try_from(request.entry_bytes_max)
             .unwrap_or(PAGE_BYTES_MAX)
@@ -296,8 +295,6 @@ impl Walk {
 
 /// What part of the walk is asked for, and how.
 struct Page {
-    /// Reading around a hit, and a model's replay, are part of recall, which leaves out the passages of deleted memories.
-    hides_deleted: bool,
     full: bool,
     entry_bytes_max: usize,
     shown: BTreeSet<u32>,
@@ -360,7 +357,8 @@ impl Page {
         (entry.author, entry.neighbour) = (turn.author.to_string(), rests.is_neighbour);
         let cap = settings::CAP.get(source.policies, &info.namespace);
         if info.original_size > cap {
-            let quotes = (!self.full).then(|| quoted_by_evidence(rows, id, rests, &spans));
+            let may_quote = !self.full && !turns::may_have_hidden_words(rows, id);
+            let quotes = may_quote.then(|| quoted_by_evidence(rows, id, rests, &spans));
             if let Some(text) = quotes.flatten().filter(|text| text.len() as u64 <= cap) {
                 (entry.text, entry.cut) = cut_text(text, self.entry_bytes_max);
                 return entry;
@@ -377,11 +375,9 @@ impl Page {
             };
             turn = whole;
         }
-        if self.hides_deleted {
-            turn = turns::blanked(rows, turn);
-            let at = source.engine.now(rows);
-            entry.superseded = Ended { rows, at }.is_in(&turn);
-        }
+        turn = turns::blanked(rows, turn);
+        let at = source.engine.now(rows);
+        entry.superseded = Ended { rows, at }.is_in(&turn);
         entry.pasted =
             self.full && turn.role == Role::User && turn.text.contains('\n') && shows_pasted(&turn.text, &turn.text);
         let text = if self.full { turn.text } else { quoted(&turn, &spans) };

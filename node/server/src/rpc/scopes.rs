@@ -262,12 +262,7 @@ fn session_info(rows: TenantRows<'_>, mut session: Session) -> SessionInfo {
     let first = turn_from(0);
     let started_at = first.as_ref().map_or(0, |turn| turn.observed_at.0);
     let last = turn_from(session.turn_count.saturating_sub(1));
-    // The title is the start of a turn, and may have its hidden words.
-    if let Some(first) = first.as_ref().filter(|first| rows.hidden_spans(first.id).is_some())
-        && waggle_recall::turns::read(rows, first.id).is_none_or(|rest| !rest.text.starts_with(&session.title))
-    {
-        session.title.clear();
-    }
+    session.title = waggle_recall::turns::title(rows, &session);
     SessionInfo {
         started_at,
         ended_at: last.map_or(started_at, |turn| turn.observed_at.0.max(started_at)),

@@ -15,10 +15,14 @@ use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::kind::{Kind, Origin};
 use waggle_domain::base::scope::Scope;
 pub(crate) use waggle_domain::base::scope::namespace_of;
+use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
+use waggle_domain::governance::repositories::THIS_SITE;
+use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::graph::memory::{Vector, VectorDraft};
 use waggle_domain::state::command::{NewMemory, NewTurn, Remember};
 use waggle_domain::state::outcome::{Outcome, Remembered, StoredMemory};
+use waggle_domain::state::tables::Form;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{self, PossibleDuplicate, StoreMemoryReply, StoreMemoryRequest};
 
@@ -35,13 +39,25 @@ pub(super) const LABEL_BYTES_MAX: usize = waggle_config::limits::LABEL_BYTES_MAX
 /// Longest content in bytes.
 pub(super) const CONTENT_BYTES_MAX: usize = waggle_config::limits::CONTENT_BYTES_MAX;
 
+/// A model may repeat a note that was stored without a project, and must then find that one.
+async fn is_stored_without_project(call: &Call, statement: Fingerprint) -> Result<bool, CallError> {
+    call.read_few(move |engine, rows| {
+        let now = engine.now(rows);
+        let is_open = |memory: &Memory| memory.state_at(now) != State::Closed;
+        Ok(!rows
+            .newest_with_fingerprint("", Form::Exact, statement, 1, is_open)
+            .is_empty())
+    })
+    .await
+}
+
 pub(super) async fn handle(
     engine: &Arc<Engine>,
     mut request: StoreMemoryRequest,
 ) -> Result<StoreMemoryReply, CallError> {
     let call = Call::new(engine, request.context.take())?;
     call.check_leads()?;
-    let scope = wire::scope_of(request.scope.take())?;
+    let mut scope = wire::scope_of(request.scope.take())?;
     if request.moves {
         return Box::pin(relocate::handle(&call, &scope.project, &request)).await;
     }
@@ -55,6 +71,9 @@ pub(super) async fn handle(
     let replaced = supersede::checked(&call, &scope, &request.supersedes, request.refuses_rivals, &mut meaning).await?;
     let (given, attributes) = input::take_memory(&call, &scope, kind, &mut request).await?;
     let mut memory = plan::given(given, &call.principal.0, now, vector);
+    if scope.project == THIS_SITE && is_stored_without_project(&call, memory.statement.exact).await? {
+        scope.project.clear();
+    }
     let continued = copy::prepare_if_asked(&call, &scope, &request, &mut memory).await?;
     let Some(id) = input::id_for(&call, &scope, &memory, &request.stable_id).await? else {
         return Ok(StoreMemoryReply::default());

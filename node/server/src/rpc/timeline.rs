@@ -285,6 +285,7 @@ impl Asked {
         }
         if self.evidence {
             for (number, evidence) in rows.evidence_of(memory, ROWS_MAX) {
+                let evidence = waggle_recall::turns::blank_quote(rows, evidence);
                 let said = feed::cut(&evidence.text, SUMMARY_BYTES_MAX).to_owned();
                 items.push(item("evidence", evidence.observed_at, said, &evidence.author.0, number));
             }

@@ -45,6 +45,7 @@ struct Asked {
     scope: Scoped,
     /// The restricted projects that it leaves out.
     hidden: Vec<String>,
+    hides_end_users: bool,
     applied_index: u64,
     hour: i64,
 }
@@ -72,7 +73,9 @@ pub(super) async fn handle(
     let applied_index = call.linearize().await?;
     let scope = Scoped::resolve(&call, &given).await?;
     scope.warm(&call).await?;
-    let standings = call.current_view().await?.and_then(|view| view.standings().cloned());
+    let view = call.current_view().await?;
+    let hides_end_users = view.as_ref().is_some_and(Permissions::hides_end_users);
+    let standings = view.and_then(|view| view.standings().cloned());
     let asked = Asked {
         shard: call.shard,
         tenant: call.tenant.clone(),
@@ -82,6 +85,7 @@ pub(super) async fn handle(
             .flat_map(|all| all.hidden())
             .map(str::to_owned)
             .collect(),
+        hides_end_users,
         applied_index,
         hour: engine.clock.wall().0 / HOUR_MILLIS,
     };
@@ -113,7 +117,9 @@ pub(super) async fn handle(
         reply.topics.truncate(shown);
         return Ok(reply);
     }
-    let shared = Permissions::of_viewer(None, &Arc::default()).with_standings(standings);
+    let shared = Permissions::of_viewer(None, &Arc::default())
+        .hiding_end_users(hides_end_users)
+        .with_standings(standings);
     let (shard, tenant, cache) = (call.shard, call.tenant.clone(), Arc::clone(cache));
     let blocking = engine.blocking(move |engine| {
         // Equal questions wait for one answer instead of each making it. One that rests on rows that could not be read is not kept.

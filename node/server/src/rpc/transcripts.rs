@@ -63,6 +63,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TranscriptsRequest) ->
             engine.require_format(FormatVersion::SECOND)?;
             reply.sweep = Some(sweep(&call, SWEEP_TIME_MAX).await?);
         }
+        Action::Scan(scan) => reply.matches = super::hidden_matches::count(&call, scan).await?,
         Action::Delete(delete) => {
             let id = turn_id("transcript_id", &delete.transcript_id)?;
             reply.transcripts = described(&call, vec![id]).await?;
@@ -302,7 +303,7 @@ fn stats(rows: TenantRows<'_>, project: &str) -> TranscriptStats {
     TranscriptStats {
         namespaces: namespaces.collect(),
         unindexed: rows.unindexed_turns(),
-        ageing: policies.has_section(settings::SECTION),
+        ageing: settings::ages(&policies, &namespace) || (project.is_empty() && settings::any_ages(&policies)),
         default_ttl_secs: settings::TTL.get(&policies, &namespace),
         archive_grace_secs: settings::GRACE.get(&policies, &namespace),
         max_decompressed_bytes: settings::CAP.get(&policies, &namespace),

@@ -107,7 +107,7 @@ pub(super) fn full(rows: TenantRows<'_>, memory: &Memory, at: Millis) -> wire::M
     let evidence: Vec<_> = rows
         .evidence_of(memory, EVIDENCE_SHOWN_MAX)
         .into_iter()
-        .map(|(_, e)| e)
+        .map(|(_, evidence)| waggle_recall::turns::blank_quote(rows, evidence))
         .collect();
     let mut view = wire::memory(memory, &evidence, at);
     hide_absent_winner(rows, memory, &mut view);

@@ -67,6 +67,7 @@ async fn a_request_makes_thousands_of_changes_or_none() -> Result<()> {
                 .map(Vec::len),
         )
     };
+    edit(&hana, json!([{"action": "remove", "name": "*"}])).await?;
     let mut changes = Vec::new();
     for number in 0..4_000 {
         let both = restricted(&format!("client-{number}"), &["Hana"]);

@@ -25,11 +25,11 @@ async fn a_project_opens_only_when_an_administrator_agrees_to_that() -> Result<(
     assert_eq!(command.attempt("project members rh --add Hana", "").await?.0, Some(3));
 
     let added = command.run("repository add hr sales --members Hana").await?;
-    assert_eq!(added["repositories"], json!(["hr", "sales"]));
+    assert_eq!(added["repositories"], json!(["*", "hr", "sales"]));
     assert_eq!(text(&added, "/changes/0/writers_losing_access/0/name"), "Ben");
     command.run("project open sales --yes").await?;
     let own = command.run("project list --for Ben").await?;
-    assert_eq!(own["projects"].as_array().map(Vec::len), Some(1), "{own}");
+    assert_eq!(own["projects"].as_array().map(Vec::len), Some(2), "{own}");
     let (status, refusal) = ben.try_store("hr", "Bands rise").await?;
     assert!(status == 422 && refusal.contains("not_a_member"), "{refusal}");
 

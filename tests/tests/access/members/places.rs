@@ -163,7 +163,7 @@ async fn a_later_restriction_raises_the_format_of_an_older_backup() -> Result<()
     let ben = ben.at(&dev);
     assert_eq!(
         Caller::operator(&dev)?.get("/api/admin/cluster").await?["format_version"],
-        9
+        10
     );
     assert!(!ben.finds("salary band", "88,000").await?);
     ben.set_members(json!({"name": "hr", "add": ["Ben"]})).await?;

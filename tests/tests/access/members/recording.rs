@@ -247,7 +247,7 @@ async fn employees_and_end_users_do_not_get_each_others_words() -> Result<()> {
     let customer = service.with_header("waggle-user", "shop/users/ida");
     customer.store("", "Ida lives in Quince Lane").await?;
     let search = json!({"name": "search", "arguments": {"query": "Where does Ida live?"}});
-    for (caller, is_shown) in [(&ben, false), (&service, true)] {
+    for (caller, is_shown) in [(&ben, false), (&service, false), (&customer, true)] {
         let found = caller.rpc("/mcp/research", "tools/call", search.clone()).await?;
         let recent = caller
             .rpc("/mcp/research", "resources/read", json!({"uri": "graph://recent"}))
@@ -266,7 +266,7 @@ async fn employees_and_end_users_do_not_get_each_others_words() -> Result<()> {
     assert!(reply.contains("for no end user"), "{reply}");
     let exchange = json!({"user_message": "Initech is behind on payments", "assistant_response": "Noted."});
     service.agent("observe_conversation", exchange).await?;
-    service.store("", "Payments are due in a month").await?;
+    service.store("shop/users", "Payments are due in a month").await?;
     let in_sales = ben
         .agent(
             "query_graph",

@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::exclusions::{Exclusion, exclude};
 use crate::history::{DoesNotApply, History, applies_if};
-use crate::model::{ADMIN, CROSSING, Fate, Form, Mark, Model, REMOTE, SERVICE, Statement, Who};
+use crate::model::{ADMIN, Fate, Form, Mark, Model, REMOTE, SERVICE, Statement, Who};
 use crate::step::Step;
 
 fn newest_batch(history: &History, who: Who) -> Result<u64> {
@@ -129,10 +129,6 @@ pub(super) fn clear_project(history: &mut History, step: &Step) -> Result<()> {
             .statements
             .iter()
             .any(|one| one.home == step.project && one.marks.is_empty()),
-    )?;
-    exclude(
-        Exclusion::JoinedProjectCleared,
-        history.is_joined && step.project == CROSSING[0],
     )?;
     let arguments = json!({"project": history.name_of(ADMIN, step.project), "confirm": true});
     to_trash(history, ADMIN, |history| {

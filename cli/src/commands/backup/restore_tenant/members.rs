@@ -12,6 +12,7 @@ use waggle_domain::base::id::TenantId;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::members::{Access, Entries, Entry};
 use waggle_domain::governance::projects::{Projects, path_of};
+use waggle_domain::state::tables::typed::TenantRows;
 
 use super::{Remote, patiently};
 
@@ -104,6 +105,29 @@ pub(super) fn restrict(target: &Remote<'_>, mut wanted: Entries, source: Option<
         }
     }
     Ok(())
+}
+
+/// Adds the backup's list to the target's, so that the projects stay shared. A tenant from before lists shared all that it has.
+pub(super) fn list(target: &Remote<'_>, rows: TenantRows<'_>, format: Option<u64>) -> Result<()> {
+    let format = FormatVersion(format.unwrap_or_default().try_into()?);
+    if format < FormatVersion::FIFTH {
+        return Ok(());
+    }
+    let view = rows.policy_view();
+    let mut names = Vec::from_iter(view.projects.list().entries().map(str::to_owned));
+    let stored = rows.projects(usize::MAX);
+    let first_use = stored.iter().map(|project| project.first_used_at).min();
+    if !view.has_list && first_use.is_some_and(|at| view.settings.predates_lists(rows.format(), at)) {
+        let stored = stored.into_iter().map(|project| project.name);
+        names = Projects::first_list(stored.collect(), view.projects.entries(), format);
+    }
+    if names.is_empty() {
+        return Ok(());
+    }
+    let changes = Vec::from_iter(names.iter().map(|name| json!({"action": "add", "name": name})));
+    let path = format!("{PATH}?tenant_id={}", target.tenant);
+    let body = json!({"changes": changes, "create": true, "confirm": true});
+    patiently(|| target.admin.post(&path, &body)).map(drop)
 }
 
 /// Gives the target the shown names and finished states of the backup, or of the running source where that knows the project.

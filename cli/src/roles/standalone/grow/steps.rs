@@ -96,9 +96,9 @@ fn processes(plan: &Plan<'_>) -> Result<Vec<(&'static str, String)>> {
         ]);
     }
     let mut processes = vec![("waggle-node", line(&node)?), ("waggle-gateway", line(&gateway)?)];
-    if let Some(to) = &server.backup_to {
+    if let Some(to) = server.backup_location() {
         let mut backup = with_config("waggle backup create --follow --every 6h", &plan.dir.config("gateway"));
-        backup.extend(["--to".to_owned(), folder_of(to)?.unwrap_or_else(|| to.clone())]);
+        backup.extend(["--to".to_owned(), folder_of(to)?.unwrap_or_else(|| to.to_owned())]);
         backup.extend(["--keep".to_owned(), server.backup_keep.to_string()]);
         for key in &server.backup_recipient {
             backup.extend(["--recipient".to_owned(), key.clone()]);

@@ -214,6 +214,10 @@ impl Chosen {
         if matches!(belongs(&inner), Ok(false)) || entry.file_name() == ".git" {
             return Ok(());
         }
+        if vault::is_hidden(entry, path, !self.is_named) {
+            self.skipped.leave_out("hidden");
+            return Ok(());
+        }
         if self.ignored.contains(&inner) {
             self.skipped.leave_out("ignored_by_git");
             return Ok(());

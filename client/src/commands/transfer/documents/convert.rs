@@ -52,7 +52,7 @@ pub(super) fn reader(path: &str) -> Option<&'static str> {
     };
     Some(match extension(path).as_str() {
         "docx" | "odt" | "pptx" | "xlsx" | "csv" => "anydoc 0.2.4, repairs 2",
-        "html" | "htm" => "html5ever, repairs 2",
+        "html" | "htm" => "html5ever, repairs 3",
         "vtt" => "captions 2",
         "pdf" => POPPLER.get_or_init(poppler),
         _ => return None,

@@ -18,7 +18,6 @@ use crate::base::time::Millis;
 use crate::governance::approval::Approval;
 use crate::governance::permissions::{Permissions, Right};
 use crate::governance::projects::PolicyView;
-use crate::graph::attributes::Audience;
 use crate::graph::change::{Change, ChangeKind};
 use crate::graph::link::Link;
 use crate::graph::memory::Memory;
@@ -128,8 +127,8 @@ impl<'a> Restricted<'a> {
     }
 
     fn reads_memory(&self, memory: &Memory) -> bool {
-        let is_the_teams = || memory.attributes().audience(&memory.scope.project_key()) == Audience::Team;
-        self.reads(&memory.scope.project) && !(self.permissions.end_user().is_some() && is_the_teams())
+        let is_for_end_users = || memory.attributes().reaches_end_users(&memory.scope.project_key());
+        self.reads(&memory.scope.project) && (self.permissions.end_user().is_none() || is_for_end_users())
     }
 
     fn reads_transcripts(&self, project: &str) -> bool {

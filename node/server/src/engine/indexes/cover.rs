@@ -98,8 +98,12 @@ fn parts_of_project(rows: TenantRows<'_>, key: &str) -> Vec<(Part, usize)> {
     let shared = rows.project("").map(|project| project.counters);
     let has_shared = !key.is_empty() && shared.is_some_and(|count| count.memories() + count.turns > 0);
     let keys = [key].into_iter().chain(has_shared.then_some(""));
-    let keys = keys.map(str::to_owned).chain(rows.searched_with(key));
-    keys.map(|key| (Part::Project(key), 0)).collect()
+    let keys = Vec::from_iter(keys.map(str::to_owned).chain(rows.searched_with(key)));
+    // An application can have any number of end users.
+    if keys.len() > Part::COMBINED_MAX {
+        return vec![(Part::Whole, 0)];
+    }
+    keys.into_iter().map(|key| (Part::Project(key), 0)).collect()
 }
 
 impl Engine {

@@ -75,7 +75,6 @@ impl Site {
             .warnings
             .extend(missing_entries(&terms.tenant, &listing.list, &agreed));
         offer.added_projects = listing.added;
-        offer.kept_projects = listing.kept;
         offer.shared = Some(shared);
         offer.terms = Some(terms);
         Ok(offer)
@@ -163,6 +162,8 @@ impl Site {
             without_names,
             warnings,
             role: None,
+            withdraws_offer: false,
+            protects_read_only: false,
         })
     }
 }

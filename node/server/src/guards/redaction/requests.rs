@@ -14,7 +14,7 @@ use waggle_proto::wire::{self, CallContext};
 
 use crate::error::CallError;
 
-/// What decides the namespace of a write.
+/// What decides the project of a write.
 #[derive(Clone)]
 pub(crate) enum Target {
     Project(String),
@@ -28,7 +28,7 @@ pub(crate) type Destination = Option<(Option<CallContext>, Target)>;
 pub(crate) trait Redactable: Message + 'static {
     fn destination(&self) -> Result<Destination, CallError>;
 
-    fn redact(&mut self, pass: &mut Pass<'_>, namespace: &str) -> Result<(), Error>;
+    fn redact(&mut self, pass: &mut Pass<'_>, project: &str) -> Result<(), Error>;
 }
 
 macro_rules! stores_no_text {
@@ -94,7 +94,7 @@ impl Redactable for wire::ObserveRequest {
         Ok(in_scope(self.context.as_ref(), self.scope.as_ref()))
     }
 
-    fn redact(&mut self, pass: &mut Pass<'_>, namespace: &str) -> Result<(), Error> {
+    fn redact(&mut self, pass: &mut Pass<'_>, project: &str) -> Result<(), Error> {
         let Self {
             user_message,
             assistant_response,
@@ -103,16 +103,16 @@ impl Redactable for wire::ObserveRequest {
             observed_at: _,
             utc_offset_minutes: _,
         } = self;
-        pass.text(namespace, "user_message", user_message)?;
-        pass.text(namespace, "assistant_response", assistant_response)?;
+        pass.text(project, "user_message", user_message)?;
+        pass.text(project, "assistant_response", assistant_response)?;
         Ok(())
     }
 }
 
-fn redact_attributes(pass: &mut Pass<'_>, namespace: &str, list: Option<&mut wire::TagList>) -> Result<(), Error> {
+fn redact_attributes(pass: &mut Pass<'_>, project: &str, list: Option<&mut wire::TagList>) -> Result<(), Error> {
     let all = list.into_iter().flat_map(|list| &mut list.tags);
     for entry in all.filter(|one| extension::parse(one).is_some() && !facts::is_bookkeeping(one)) {
-        extension::edit_text(entry, |text| pass.text(namespace, "attributes", text))?;
+        extension::edit_text(entry, |text| pass.text(project, "attributes", text))?;
     }
     Ok(())
 }
@@ -122,7 +122,7 @@ impl Redactable for wire::StoreMemoryRequest {
         Ok(in_scope(self.context.as_ref(), self.scope.as_ref()))
     }
 
-    fn redact(&mut self, pass: &mut Pass<'_>, namespace: &str) -> Result<(), Error> {
+    fn redact(&mut self, pass: &mut Pass<'_>, project: &str) -> Result<(), Error> {
         let Self {
             label,
             content,
@@ -147,19 +147,19 @@ impl Redactable for wire::StoreMemoryRequest {
             refuses_rivals: _,
             request: _,
         } = self;
-        redact_attributes(pass, namespace, attributes.as_mut())?;
-        pass.text(namespace, "label", label)?;
-        pass.text(namespace, "content", content)?;
-        pass.text(namespace, "source_prompt", source_prompt)?;
+        redact_attributes(pass, project, attributes.as_mut())?;
+        pass.text(project, "label", label)?;
+        pass.text(project, "content", content)?;
+        pass.text(project, "source_prompt", source_prompt)?;
         for tag in tags {
-            pass.text(namespace, "tags", tag)?;
+            pass.text(project, "tags", tag)?;
         }
         if let Some(transcript) = transcript {
-            let edits = pass.text(namespace, "transcript", transcript)?;
+            let edits = pass.text(project, "transcript", transcript)?;
             *span_start = span_start.map(|offset| edits.start(offset));
             *span_end = span_end.map(|offset| edits.end(offset));
         }
-        pass.json_text(namespace, "metadata", metadata)
+        pass.json_text(project, "metadata", metadata)
     }
 }
 
@@ -169,7 +169,7 @@ impl Redactable for wire::UpdateMemoryRequest {
         Ok(Some((self.context.clone(), Target::Memory(id))))
     }
 
-    fn redact(&mut self, pass: &mut Pass<'_>, namespace: &str) -> Result<(), Error> {
+    fn redact(&mut self, pass: &mut Pass<'_>, project: &str) -> Result<(), Error> {
         let Self {
             label,
             content,
@@ -185,22 +185,22 @@ impl Redactable for wire::UpdateMemoryRequest {
             refuses_replaced: _,
             attributes,
         } = self;
-        redact_attributes(pass, namespace, attributes.as_mut())?;
+        redact_attributes(pass, project, attributes.as_mut())?;
         if let Some(label) = label {
-            pass.text(namespace, "label", label)?;
+            pass.text(project, "label", label)?;
         }
         if let Some(content) = content {
-            pass.text(namespace, "content", content)?;
+            pass.text(project, "content", content)?;
         }
         if let Some(list) = tags {
             for tag in &mut list.tags {
-                pass.text(namespace, "tags", tag)?;
+                pass.text(project, "tags", tag)?;
             }
         }
         if let Some(metadata) = metadata {
-            pass.json_text(namespace, "metadata", metadata)?;
+            pass.json_text(project, "metadata", metadata)?;
         }
-        pass.text(namespace, "note", note).map(drop)
+        pass.text(project, "note", note).map(drop)
     }
 }
 
@@ -209,15 +209,15 @@ impl Redactable for wire::DecomposeRequest {
         Ok(in_scope(self.context.as_ref(), self.scope.as_ref()))
     }
 
-    fn redact(&mut self, pass: &mut Pass<'_>, namespace: &str) -> Result<(), Error> {
+    fn redact(&mut self, pass: &mut Pass<'_>, project: &str) -> Result<(), Error> {
         let Self {
             content,
             about,
             context: _,
             scope: _,
         } = self;
-        pass.text(namespace, "content", content)?;
-        pass.text(namespace, "context", about).map(drop)
+        pass.text(project, "content", content)?;
+        pass.text(project, "context", about).map(drop)
     }
 }
 
@@ -227,7 +227,7 @@ impl Redactable for wire::ResolveConflictRequest {
         Ok(Some((self.context.clone(), Target::Link(id))))
     }
 
-    fn redact(&mut self, pass: &mut Pass<'_>, namespace: &str) -> Result<(), Error> {
+    fn redact(&mut self, pass: &mut Pass<'_>, project: &str) -> Result<(), Error> {
         let Self {
             note,
             context: _,
@@ -235,37 +235,17 @@ impl Redactable for wire::ResolveConflictRequest {
             winner: _,
             valid_to: _,
         } = self;
-        pass.text(namespace, "resolution_note", note).map(drop)
+        pass.text(project, "resolution_note", note).map(drop)
     }
 }
 
+/// Its handler redacts, because it must first recognise the messages that are stored with their unmasked text.
 impl Redactable for wire::HandoffRequest {
     fn destination(&self) -> Result<Destination, CallError> {
-        Ok(in_scope(self.context.as_ref(), self.scope.as_ref()))
+        Ok(None)
     }
 
-    fn redact(&mut self, pass: &mut Pass<'_>, namespace: &str) -> Result<(), Error> {
-        let Self {
-            messages,
-            context: _,
-            scope: _,
-            first_position: _,
-            tool_boundary_splits_blocks: _,
-            episodes: _,
-            dry_run: _,
-            time_ms: _,
-        } = self;
-        for (index, message) in messages.iter_mut().enumerate() {
-            // Only a hash of the message ID is stored.
-            let wire::HandoffMessage {
-                text,
-                role: _,
-                timestamp: _,
-                utc_offset_minutes: _,
-                message_id: _,
-            } = message;
-            pass.text(namespace, &format!("messages[{index}].content"), text)?;
-        }
+    fn redact(&mut self, _: &mut Pass<'_>, _: &str) -> Result<(), Error> {
         Ok(())
     }
 }
@@ -274,12 +254,19 @@ impl Redactable for wire::TranscriptsRequest {
     fn destination(&self) -> Result<Destination, CallError> {
         Ok(match &self.action {
             Some(Action::Put(put)) => in_scope(self.context.as_ref(), put.scope.as_ref()),
-            Some(Action::Decode(_) | Action::List(_) | Action::Stats(_) | Action::Sweep(_) | Action::Delete(_))
+            Some(
+                Action::Decode(_)
+                | Action::List(_)
+                | Action::Stats(_)
+                | Action::Sweep(_)
+                | Action::Delete(_)
+                | Action::Scan(_),
+            )
             | None => None,
         })
     }
 
-    fn redact(&mut self, pass: &mut Pass<'_>, namespace: &str) -> Result<(), Error> {
+    fn redact(&mut self, pass: &mut Pass<'_>, project: &str) -> Result<(), Error> {
         let Some(Action::Put(Put { turns, scope: _ })) = &mut self.action else {
             return Ok(());
         };
@@ -290,7 +277,7 @@ impl Redactable for wire::TranscriptsRequest {
                 role: _,
                 observed_at: _,
             } = turn;
-            let edits = pass.text(namespace, &format!("the text of turn {index}"), text)?;
+            let edits = pass.text(project, &format!("the text of turn {index}"), text)?;
             for link in links {
                 link.start = link.start.map(|offset| edits.start(offset));
                 link.end = link.end.map(|offset| edits.end(offset));
@@ -308,12 +295,12 @@ impl Redactable for wire::CurationRequest {
         })
     }
 
-    fn redact(&mut self, pass: &mut Pass<'_>, namespace: &str) -> Result<(), Error> {
+    fn redact(&mut self, pass: &mut Pass<'_>, project: &str) -> Result<(), Error> {
         let Some(Curation::Apply(apply)) = &mut self.action else {
             return Ok(());
         };
         for cited in &mut apply.confirm {
-            match pass.text(namespace, "quote", &mut cited.quote) {
+            match pass.text(project, "quote", &mut cited.quote) {
                 Err(Error::Refused { .. }) => cited.quote.clear(),
                 other => drop(other?),
             }
@@ -332,8 +319,8 @@ impl Redactable for wire::CurationRequest {
             } = add;
             // A quote that changes no longer matches its turn, which was stored before the rule.
             match pass
-                .text(namespace, "content", content)
-                .and_then(|_| pass.text(namespace, "quote", quote))
+                .text(project, "content", content)
+                .and_then(|_| pass.text(project, "quote", quote))
             {
                 // The handler skips an empty memory, and applies the others.
                 Err(Error::Refused { .. }) => content.clear(),
@@ -350,15 +337,17 @@ impl Redactable for wire::PendingWrite {
             Some(Kind::Store(request)) => request.destination(),
             Some(Kind::Update(request)) => request.destination(),
             Some(Kind::Decompose(request)) => request.destination(),
+            Some(Kind::Message(message)) => Ok(in_scope(None, message.scope.as_ref())),
             None => Ok(None),
         }
     }
 
-    fn redact(&mut self, pass: &mut Pass<'_>, namespace: &str) -> Result<(), Error> {
+    fn redact(&mut self, pass: &mut Pass<'_>, project: &str) -> Result<(), Error> {
         match &mut self.kind {
-            Some(Kind::Store(request)) => request.redact(pass, namespace),
-            Some(Kind::Update(request)) => request.redact(pass, namespace),
-            Some(Kind::Decompose(request)) => request.redact(pass, namespace),
+            Some(Kind::Store(request)) => request.redact(pass, project),
+            Some(Kind::Update(request)) => request.redact(pass, project),
+            Some(Kind::Decompose(request)) => request.redact(pass, project),
+            Some(Kind::Message(message)) => pass.text(project, "content", &mut message.text).map(drop),
             None => Ok(()),
         }
     }

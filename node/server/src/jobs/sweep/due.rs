@@ -13,6 +13,10 @@ use waggle_proto::wire::SweepReport;
 pub(crate) const DUE_COUNT_MAX: usize = 100_000;
 const PAGE: usize = 64;
 
+fn ages(policies: &Policies, turn: &waggle_domain::graph::transcript::Turn) -> bool {
+    settings::ages(policies, &waggle_domain::base::scope::namespace_of(&turn.scope.project))
+}
+
 /// Whether some namespace lets turns age once their memories have expired.
 pub(super) fn ages_expired(policies: &Policies) -> bool {
     let values = [&policies.tenant, &policies.cluster].map(|policy| policy.settings.get(settings::AGE_EXPIRED));
@@ -28,7 +32,9 @@ pub(super) fn expired_after(
 ) -> (Vec<TurnId>, Option<TurnId>) {
     let page = rows.turns_without_body(after, PAGE);
     let expired = page.iter().filter(|(turn, info)| {
-        info.as_ref().is_some_and(|info| info.archived_at.is_none()) && has_expired(rows, policies, turn, now)
+        info.as_ref().is_some_and(|info| info.archived_at.is_none())
+            && ages(policies, turn)
+            && has_expired(rows, policies, turn, now)
     });
     (
         expired.map(|(turn, _)| turn.id).collect(),
@@ -44,11 +50,14 @@ pub(crate) fn count_due(
     budget: &mut usize,
     report: &mut SweepReport,
 ) {
-    if !policies.has_section(settings::SECTION) {
+    if !settings::any_ages(policies) {
         return;
     }
     report.ageing = true;
     for (namespace, _) in rows.transcript_totals() {
+        if !settings::ages(policies, &namespace) {
+            continue;
+        }
         let mut due = |queue: Queue| {
             let cutoff = queue.cutoff(policies, &namespace, now).unwrap_or(Millis(i64::MIN));
             let entries = rows.queued(queue, &namespace, Millis(i64::MIN)..cutoff, *budget);
@@ -69,7 +78,8 @@ pub(crate) fn count_due(
         *budget = budget.saturating_sub(page.len());
         for (turn, _) in page.iter().filter(|(_, info)| info.is_none()) {
             unindexed = unindexed.saturating_sub(1);
-            report.archived += u64::from(TurnInfo::of(turn).is_due(Queue::Archive, policies, now));
+            report.archived +=
+                u64::from(ages(policies, turn) && TurnInfo::of(turn).is_due(Queue::Archive, policies, now));
         }
     }
     let mut after = None;

@@ -29,7 +29,6 @@ use super::notes::{
 use super::{POSITIONS_MAX, header_at, session_of};
 use crate::call::Call;
 use crate::error::CallError;
-use crate::guards::approvals::holds;
 use crate::guards::redaction::policies;
 use crate::plan;
 
@@ -95,7 +94,12 @@ pub(super) async fn apply(call: &Call, request: Apply) -> Result<CurationReply, 
             new.vector = vector;
         }
     }
-    let outcome = if holds(&policies(call).await?, &command.curate.remember.namespace) && !command.is_empty() {
+    let outcome = if policies(call)
+        .await?
+        .held_as(&command.curate.remember.scope.project)
+        .is_some()
+        && !command.is_empty()
+    {
         hold(call, command).await?
     } else {
         call.propose(in_active_format(call, command)).await?.outcome

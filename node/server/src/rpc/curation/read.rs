@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::base::kind::{Kind, Role};
-use waggle_domain::base::scope::{Scope, name_key, namespace_of};
+use waggle_domain::base::scope::{Scope, name_key};
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::graph::attributes::Category;
@@ -255,7 +255,7 @@ fn shown(rows: TenantRows<'_>, turn: &Turn) -> Result<curation_reply::Turn, Call
 /// Redaction rules apply too, because the text may be older than they are.
 pub(super) fn for_model(rows: TenantRows<'_>, scope: &Scope, text: &str) -> Result<String, CallError> {
     let mut text = masked(text).trim().to_owned();
-    Pass::for_report(&rows.settings()).text(&namespace_of(&scope.project), "text", &mut text)?;
+    Pass::for_report(&rows.policy_view()).text(&scope.project, "text", &mut text)?;
     Ok(text)
 }
 

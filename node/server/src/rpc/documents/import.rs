@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use waggle_documents::{Import, MovedSection, PagePlan, Release, copies, note_of_folder, note_of_last_file, plan_page};
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::owner::person_of;
-use waggle_domain::base::scope::namespace_of;
 use waggle_domain::base::time::Millis;
-use waggle_domain::governance::policy::Policies;
+use waggle_domain::governance::projects::PolicyView;
 use waggle_domain::state::sections::ChangeSections;
-use waggle_formats::redaction::{self, covers};
+use waggle_formats::foreign::{has_unclosed_private, without_private_ranges};
+use waggle_formats::redaction::{self, MASKED, PRIVATE_TEXT_REMOVED, Texts};
 use waggle_formats::vault::documents::{HAS_ERASED_TEXT, Page, Source, is_draft};
 use waggle_proto::wire::import_pages_reply::{Held, Notice, Result as PageResult};
 use waggle_proto::wire::import_pages_request::File;
@@ -83,8 +83,8 @@ async fn plan(
     call.with_access(ReadAccess::WholeTenant)
         .read(move |engine, rows| {
             let now = engine.now(rows);
-            let namespace = namespace_of(&source.project);
-            if is_masked(engine, &policies, &namespace, &source.name)? {
+            let project = &source.project;
+            if is_masked(engine, &policies, project, &source.name)? {
                 return Err(CallError::invalid(
                     "source",
                     "matches a redaction rule; choose another name",
@@ -122,7 +122,7 @@ async fn plan(
                 if request.only_screens {
                     let has_erased_text = |import: &Import<'_>| {
                         import.has_sections()
-                            && read(engine, &policies, &namespace, file, now)
+                            && read(engine, &policies, project, file, now)
                                 .is_ok_and(|page| import.has_erased_text(&page))
                     };
                     let refusal = if imports.first().is_some_and(has_erased_text) {
@@ -141,7 +141,7 @@ async fn plan(
                     planned.push((result, Vec::new()));
                     continue;
                 }
-                let page = read(engine, &policies, &namespace, file, now);
+                let page = read(engine, &policies, project, file, now);
                 for import in &mut imports {
                     import.release = match (file.release, request.is_administrator || is_owner) {
                         (false, _) => Release::Nobody,
@@ -172,24 +172,28 @@ async fn plan(
 }
 
 /// A rule that refuses one page stops no other.
-fn read(engine: &Engine, policies: &Policies, namespace: &str, file: &File, now: Millis) -> Result<Page, String> {
-    let mut page = Page::read(&file.path, &file.text, file.committed_at.map(Millis), now)?;
-    page.reader.clone_from(&file.reader);
-    if covers(policies, namespace) {
-        let redacted = with_pass(engine, policies, |pass| {
-            page.redact(|text| pass.text(namespace, "its text", text).map(drop))
-        });
-        redacted.map_err(|error| error.to_string())?;
+fn read(engine: &Engine, policies: &PolicyView, project: &str, file: &File, now: Millis) -> Result<Page, String> {
+    if has_unclosed_private(&file.text) {
+        return Err("it has <private> without </private>; close it, or put the tag in backticks".to_owned());
     }
+    // An element can span sections, so it goes before the page is parsed.
+    let text = without_private_ranges(&file.text);
+    let mut page = Page::read(&file.path, &text, file.committed_at.map(Millis), now)?;
+    page.reader.clone_from(&file.reader);
+    let masked = with_pass(engine, policies, Texts::Shown, |pass| {
+        page.redact(|text| pass.text(project, "its text", text).map(drop))
+            .map(|()| pass.masked())
+    });
+    let is_masked = masked.map_err(|error| error.to_string())? > 0;
+    page.warnings
+        .extend((text.len() < file.text.len()).then(|| PRIVATE_TEXT_REMOVED.to_owned()));
+    page.warnings.extend(is_masked.then(|| MASKED.to_owned()));
     Ok(page)
 }
 
-fn is_masked(engine: &Engine, policies: &Policies, namespace: &str, name: &str) -> Result<bool, redaction::Error> {
-    if !covers(policies, namespace) {
-        return Ok(false);
-    }
-    with_pass(engine, policies, |pass| {
-        pass.text(namespace, "source", &mut name.to_owned())?;
+fn is_masked(engine: &Engine, policies: &PolicyView, project: &str, name: &str) -> Result<bool, redaction::Error> {
+    with_pass(engine, policies, Texts::Shown, |pass| {
+        pass.text(project, "source", &mut name.to_owned())?;
         Ok(pass.masked() > 0)
     })
 }

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{ErasedId, MemoryId};
-use waggle_domain::base::scope::namespace_of;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::extension;
 use waggle_domain::graph::record::Record;
@@ -13,7 +12,7 @@ use waggle_domain::query::tenant_restore::{effective, later, screen, screen_sinc
 use waggle_domain::state::recovery::{Difference, RecoveryStep, RemovalRow};
 use waggle_domain::state::tables::Row;
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_formats::redaction::{ImportRedactor, Pass};
+use waggle_formats::redaction::{ImportRedactor, Pass, Texts};
 use waggle_proto::log::{decode_restore_page, encode_restore_page, encode_row};
 use waggle_proto::wire::restore_tenant_reply::Missing;
 use waggle_proto::wire::restore_tenant_request::Action;
@@ -126,7 +125,7 @@ fn compare(
         return Ok((Vec::new(), reply));
     }
     let mut staged = Vec::new();
-    with_pass(engine, &rows.settings(), |pass| {
+    with_pass(engine, &rows.policy_view(), Texts::Restored, |pass| {
         for difference in differences.into_iter().chain(std::mem::take(&mut page.contents)) {
             let counted = counted_as(rows, &difference);
             let id = difference.id().bytes().to_vec();
@@ -211,7 +210,7 @@ pub(super) fn prepare(
     difference: &mut Difference,
 ) -> Result<(), CallError> {
     let masked = pass.masked();
-    let namespace = |id: &MemoryId| namespace_of(projects.get(id).map_or("", String::as_str));
+    let project = |id: &MemoryId| projects.get(id).map_or("", String::as_str);
     match difference {
         Difference::Remove(..) | Difference::Hide(_) | Difference::HideSpans(_) | Difference::Section(_) => {}
         Difference::Version(id, version) => {
@@ -219,7 +218,7 @@ pub(super) fn prepare(
                 .into_iter()
                 .chain(&mut version.tags)
             {
-                extension::edit_text(text, |text| pass.text(&namespace(id), "version", text))?;
+                extension::edit_text(text, |text| pass.text(project(id), "version", text))?;
             }
         }
         Difference::Put(record, vector) => {
@@ -230,11 +229,7 @@ pub(super) fn prepare(
                 Record::Memory(record) if is_masked => crate::rpc::statements::read_again(record),
                 Record::Turn(_, message) if is_masked => *message = None,
                 // They are pieces of words, which no rule would recognise.
-                Record::Link(link)
-                    if [link.source, link.target]
-                        .iter()
-                        .any(|end| pass.covers(&namespace(end))) =>
-                {
+                Record::Link(link) if [link.source, link.target].iter().any(|end| pass.covers(project(end))) => {
                     link.shared_terms.clear()
                 }
                 _ => {}

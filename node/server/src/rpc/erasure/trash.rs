@@ -4,20 +4,23 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use waggle_domain::base::format::FormatVersion;
-use waggle_domain::base::id::ErasedId;
-use waggle_domain::base::scope::{name_key, namespace_of};
+use waggle_domain::base::id::{ErasedId, TurnId};
+use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::approval::Review;
 use waggle_domain::governance::permissions::{Permissions, Right};
 use waggle_domain::graph::record::Record;
 use waggle_domain::graph::removal::{Removal, RemovalKey, RemovedKind};
+use waggle_domain::graph::transcript::Turn;
 use waggle_domain::query::trash;
 use waggle_domain::state::command::Command;
 use waggle_domain::state::recovery::{Difference, RecoveryStep, TrashEntry};
 use waggle_domain::state::tables::TenantKey;
 use waggle_domain::state::tables::typed::TenantRows;
+use waggle_formats::redaction::Texts;
 use waggle_proto::wire::trash_reply::Item;
 use waggle_proto::wire::trash_request::Action;
 use waggle_proto::wire::{TrashReply, TrashRequest};
+use waggle_recall::turns;
 
 use crate::call::{Call, ReadAccess};
 use crate::engine::Engine;
@@ -143,7 +146,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TrashRequest) -> Resul
 pub(in crate::rpc) async fn mask(call: &Call, ids: Vec<ErasedId>) -> Result<(), CallError> {
     crate::guards::redaction::catch_up(call).await?;
     let read = call.read(move |engine, rows| {
-        let (policies, mut changed) = (rows.settings(), Vec::new());
+        let (policies, mut changed) = (rows.policy_view(), Vec::new());
         let project = |id| {
             Some((
                 id,
@@ -153,11 +156,12 @@ pub(in crate::rpc) async fn mask(call: &Call, ids: Vec<ErasedId>) -> Result<(), 
                     .project,
             ))
         };
-        for id in ids
-            .into_iter()
-            .filter(|_| policies.has_section(waggle_domain::governance::redaction::SECTION))
-        {
-            with_pass(engine, &policies, |pass| {
+        for id in ids.into_iter().filter(|_| {
+            policies
+                .settings
+                .has_section(waggle_domain::governance::redaction::SECTION)
+        }) {
+            with_pass(engine, &policies, Texts::Stored, |pass| {
                 for mut item in trash::contents(rows, id) {
                     let projects = match &item {
                         Difference::Put(Record::Link(link), _) => {
@@ -239,6 +243,22 @@ fn choose(call: &Call, rows: TenantRows<'_>, request: &TrashRequest) -> Result<(
     Ok((chosen, reply))
 }
 
+/// A turn in the trash with its hidden words, if the trash lists the turn for this caller.
+pub(in crate::rpc) fn listed_turn(
+    call: &Call,
+    rows: TenantRows<'_>,
+    id: TurnId,
+    is_administrator: bool,
+) -> Option<Turn> {
+    let mut request = TrashRequest {
+        is_administrator,
+        ..TrashRequest::default()
+    };
+    request.set_action(Action::List);
+    visible(call, call.view(rows).as_ref(), rows, &request, id.into())?;
+    rows.in_trash(|trash| trash.turn(id))
+}
+
 /// Within their permissions, people see what they wrote or deleted, and administrators see everything.
 fn visible(
     call: &Call,
@@ -259,7 +279,7 @@ fn visible(
     } else {
         Right::Read
     };
-    // Two projects that were joined keep their deletions under their own names. Only emptying stays with the name that it was given.
+    // Two projects that were joined keep their deletions under their own names.
     let is_elsewhere = |project: &String| {
         let is_joined = || {
             rows.project_settings()
@@ -267,7 +287,7 @@ fn visible(
                 .names_of(project)
                 .contains(&entry.project)
         };
-        name_key(project) != entry.project && (request.action() == Action::Empty || !is_joined())
+        name_key(project) != entry.project && !is_joined()
     };
     if !allows(right, &entry.project) || request.project.as_ref().is_some_and(is_elsewhere) {
         return None;
@@ -285,7 +305,10 @@ fn visible(
             )
         }),
         // Reading a corrupt text fails here, and not in apply. It can still be emptied.
-        TenantKey::Turn(id) if request.action() != Action::Empty => trash.turn(id).map(|turn| (turn.author, turn.text)),
+        TenantKey::Turn(id) if request.action() != Action::Empty => {
+            let turn = turns::blanked(rows, trash.turn(id)?);
+            Some((turn.author, turn.text))
+        }
         TenantKey::Link(id) => {
             let link = trash.link(id)?;
             let end = |id| rows.resolved(id).or_else(|| trash.memory(id));
@@ -304,9 +327,14 @@ fn visible(
     if !(request.is_administrator || call.is_own(&author) || call.is_own(&removal.author)) {
         return None;
     }
+    let texts = match entry.key {
+        _ if !request.with_texts => Vec::new(),
+        TenantKey::Turn(_) => vec![preview.clone()],
+        _ => trash::texts(rows, &entry),
+    };
     if request.action() == Action::List
-        && with_pass(&call.engine, &rows.settings(), |pass| {
-            pass.text(&namespace_of(&entry.project), "preview", &mut preview)
+        && with_pass(&call.engine, &rows.policy_view(), Texts::Shown, |pass| {
+            pass.text(&entry.project, "preview", &mut preview)
         })
         .is_err()
     {
@@ -316,11 +344,7 @@ fn visible(
         preview = format!("{}…", &preview[..preview.floor_char_boundary(PREVIEW_BYTES_MAX)]);
     }
     Some(Chosen {
-        texts: if request.with_texts {
-            trash::texts(rows, &entry)
-        } else {
-            Vec::new()
-        },
+        texts,
         id,
         entry,
         removal,

@@ -50,25 +50,59 @@ pub(super) fn boundary(tool_splits: bool) -> Boundary {
     }
 }
 
-/// Checks every message. Gives those that differ, in order, and how many repeated an earlier one.
+pub(super) fn check_count(count: usize) -> Result<(), CallError> {
+    if count > MESSAGES_MAX {
+        let why = format!("{count} messages; at most {MESSAGES_MAX}, send the rest in another call");
+        return Err(CallError::invalid("messages", why));
+    }
+    Ok(())
+}
+
+/// The texts of those messages that are stored with just that text, or were removed, by their index.
+pub(super) async fn known(
+    call: &Call,
+    scope: &Scope,
+    messages: Vec<Given>,
+) -> Result<HashMap<usize, String>, CallError> {
+    let mut known = HashMap::new();
+    let mut rest = settle_identities(call, scope, messages).await?.into_iter();
+    while rest.len() > 0 {
+        let mut part: Vec<Given> = rest.by_ref().take(super::sequence::LOOKUPS_MAX).collect();
+        let (project, session) = (scope.project_key(), scope.session_id.clone());
+        let read = call.read(move |_, rows| {
+            part.retain(|given| {
+                let stored = rows
+                    .message(&project, &session, given.identity)
+                    .and_then(|turn| rows.message_of(turn));
+                stored.is_some_and(|message| message.content == given.content)
+                    || rows.has_flag(RemovalFlag::MessageGone(
+                        &project,
+                        &session,
+                        given.identity,
+                        given.content,
+                    ))
+            });
+            Ok(part)
+        });
+        known.extend(read.await?.into_iter().map(|given| (given.index, given.text)));
+    }
+    Ok(known)
+}
+
+/// Checks every message that is not left out. Gives those that differ, in order, and how many repeated an earlier one.
 pub(super) fn checked(
     messages: Vec<HandoffMessage>,
     first_position: u64,
     now: Millis,
 ) -> Result<(Vec<Given>, u32), CallError> {
-    if messages.len() > MESSAGES_MAX {
-        return Err(CallError::invalid(
-            "messages",
-            format!(
-                "{} messages; at most {MESSAGES_MAX}, send the rest in another call",
-                messages.len()
-            ),
-        ));
-    }
     let mut seen: HashMap<MessageId, Fingerprint> = HashMap::with_capacity(messages.len());
     let mut given = Vec::with_capacity(messages.len());
     let mut repeated = 0;
-    for (index, message) in messages.into_iter().enumerate() {
+    for (index, message) in messages
+        .into_iter()
+        .enumerate()
+        .filter(|(_, message)| !message.is_left_out)
+    {
         let one = check_one(index, message, first_position, now)?;
         match seen.entry(one.identity) {
             Entry::Vacant(place) => {
@@ -148,7 +182,12 @@ fn derived_from(id: &str) -> Option<Fingerprint> {
     }
 }
 
-fn check_one(index: usize, message: HandoffMessage, first_position: u64, now: Millis) -> Result<Given, CallError> {
+pub(super) fn check_one(
+    index: usize,
+    message: HandoffMessage,
+    first_position: u64,
+    now: Millis,
+) -> Result<Given, CallError> {
     let wrong = |field: &str, why: String| Err(CallError::invalid(&format!("messages[{index}].{field}"), why));
     let role = u8::try_from(message.role).ok().and_then(Role::from_number);
     let Some(role) = role else {

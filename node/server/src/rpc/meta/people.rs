@@ -1,6 +1,7 @@
 //! Changes and reads the people of a tenant.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{Principal, TenantId};
@@ -10,10 +11,11 @@ use waggle_domain::cluster::meta::{ApiKey, ShardId};
 use waggle_domain::cluster::people::{ChangePeople, KeyOwner, PeopleChange, Person, PersonKind};
 use waggle_domain::cluster::sign_in::SignInRecord;
 use waggle_domain::governance::members::Member;
-use waggle_domain::governance::projects::PolicyView;
+use waggle_domain::governance::projects::{PolicyView, Projects};
 use waggle_domain::query::people::People;
 use waggle_domain::state::command::Command;
 use waggle_domain::state::tables::{Key, ReadTables, ShardKey, typed};
+use waggle_formats::redaction::Pass;
 use waggle_language::text::word_terms;
 use waggle_proto::log::decode_people;
 use waggle_proto::wire::{self, KeyInfo, PeopleReply, PeopleRequest, PersonInfo, person_info};
@@ -44,6 +46,9 @@ pub(super) async fn handle(calls: &MetaCalls, request: PeopleRequest) -> Result<
         engine
             .activate(ShardId::META, format, engine.options.call_time_max)
             .await?;
+    }
+    if request.sharing {
+        Box::pin(calls.site.list_projects_in_use(&tenant)).await?;
     }
     calls
         .read(move |tables| {
@@ -119,10 +124,17 @@ fn read(people: People<'_>, request: PeopleRequest) -> PeopleReply {
 }
 
 fn sharing(tables: &dyn ReadTables, tenant: &TenantId, request: &PeopleRequest) -> wire::Sharing {
-    let view = tables.policy_view(&Key::Shard(ShardKey::Policy(tenant.clone())));
+    let mut view = tables.policy_view(&Key::Shard(ShardKey::Policy(tenant.clone())));
+    if typed::format(tables) < FormatVersion::FIFTH {
+        view = Arc::new(PolicyView {
+            settings: view.settings.clone(),
+            projects: Arc::new(Projects::all_shared()),
+            digest: 1,
+            has_list: false,
+        });
+    }
     let policies = &view.settings;
     let mut names = BTreeSet::new();
-    let created_at = typed::tenant_info(tables, tenant).map(|info| info.created_at);
     let people = People::new(tables, tenant).after("", NAMES_COMPARED_MAX).into_iter();
     let repeated = people
         .map(|person| person.name.to_lowercase())
@@ -136,12 +148,12 @@ fn sharing(tables: &dyn ReadTables, tenant: &TenantId, request: &PeopleRequest) 
     wire::Sharing {
         common_names: repeated.collect::<BTreeSet<_>>().into_iter().collect(),
         has_readmitted: !tables.scan(&absence(""), &absence("~"), 1).is_empty(),
-        has_redaction: waggle_formats::redaction::covers(policies, "default"),
+        has_redaction: Pass::for_report(&view).covers(""),
         has_peers: waggle_domain::federation::Sharing::peers(&policies.tenant)
             .next()
             .is_some(),
         administrators: crate::federation::team::administrators(&policies.tenant),
-        refuses_other_case: policies.refuses_other_case(typed::format(tables), created_at.unwrap_or_default()),
+        refuses_other_case: true,
         ..projects(&view, request)
     }
 }
@@ -167,8 +179,8 @@ fn projects(view: &PolicyView, request: &PeopleRequest) -> wire::Sharing {
     let list = projects.list().to_stored();
     wire::Sharing {
         projects: projects.entries().iter().map(|(_, entry)| entry.into()).collect(),
-        has_list: list.shared.is_some(),
-        repositories: list.shared.unwrap_or_default(),
+        has_list: true,
+        repositories: list.shared,
         aliases: list.aliases,
         descriptions: list.descriptions,
         ..reply

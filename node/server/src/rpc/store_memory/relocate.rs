@@ -26,7 +26,6 @@ use waggle_proto::wire::{self, StoreMemoryReply, StoreMemoryRequest};
 use crate::call::{Call, ReadAccess};
 use crate::error::CallError;
 use crate::guards::access::WriteAccess;
-use crate::guards::approvals::holds;
 use crate::rpc::{transfer, views};
 
 /// Notes of one move.
@@ -187,14 +186,13 @@ fn check_places(rows: TenantRows<'_>, source: &str, destination: &str) -> Result
     if name_key(source) == name_key(destination) {
         return Err(CallError::invalid("project", "the note is in this project already"));
     }
-    let policies = rows.settings();
+    let policies = rows.policy_view();
     for key in [source, destination].map(name_key) {
         if is_end_user(&key) {
             return Err(CallError::invalid("project", "no note moves to or from an end user"));
         }
         // An approval would execute one of the move's commands, and not the others.
-        let namespace = namespace_of(&key);
-        if person_of(&key).is_none() && holds(&policies, &namespace) {
+        if let Some(namespace) = policies.held_as(&key).filter(|_| person_of(&key).is_none()) {
             let why = format!(
                 "'{namespace}' holds writes for approval, so store the note in the other project and delete it here instead"
             );

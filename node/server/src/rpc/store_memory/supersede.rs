@@ -8,6 +8,7 @@ use waggle_domain::base::kind::{Kind, Relationship};
 use waggle_domain::base::scope::{Scope, namespace_of};
 use waggle_domain::base::statement::Statement;
 use waggle_domain::governance::repositories::ALL;
+use waggle_domain::governance::repositories::THIS_SITE;
 use waggle_domain::graph::memory::{Memory, State, VectorDraft};
 use waggle_domain::graph::metadata::CallerMetadata;
 use waggle_domain::graph::transcript::Turn;
@@ -21,7 +22,7 @@ use super::Meaning;
 use crate::call::Call;
 use crate::error::CallError;
 use crate::guards::access::WriteAccess;
-use crate::guards::approvals::{holds, refuse_if_held};
+use crate::guards::approvals::refuse_if_held;
 use crate::plan;
 use crate::rpc::lines::{retired_twin, similarity};
 
@@ -66,6 +67,12 @@ pub(super) async fn checked(
         // After a join, the project has memory under two keys. Apply replaces only within one, so `close` does the rest.
         let mut other_keys = rows.project_settings().list().names_of(&project_key);
         other_keys.retain(|key| *key != project_key);
+        // A service's notes without a project are in one of these two, depending on whether a model stored them.
+        match project_key.as_str() {
+            "" => other_keys.push(THIS_SITE.to_owned()),
+            THIS_SITE => other_keys.push(String::new()),
+            _ => {}
+        }
         let mut found = Vec::new();
         for id in ids {
             let is_here = |memory: &Memory| {
@@ -94,7 +101,10 @@ pub(super) async fn checked(
         }
         let mut replaced = found.iter().filter_map(|id| rows.memory(*id));
         let takes_further_commands = replaced.any(|memory| memory.scope.project_key() != project_key);
-        Ok((found, takes_further_commands && holds(&rows.settings(), &namespace)))
+        Ok((
+            found,
+            takes_further_commands && rows.policy_view().held_as(&project_key).is_some(),
+        ))
     });
     let (found, would_stay_open) = found.await?;
     if would_stay_open {

@@ -16,10 +16,11 @@ use waggle_domain::query::export::{Export, ExportKinds, ExportScope};
 use waggle_domain::state::moving::Access;
 use waggle_domain::state::outcome::Rejection;
 use waggle_domain::state::tables::typed::{self, Restricted, TenantRows};
-use waggle_language::deleted::mark_for_export;
+use waggle_language::deleted::{blank_for_export, mark_for_export};
 use waggle_language::extract::RULES_VERSION;
 use waggle_proto::log::encode_record;
 use waggle_proto::wire::{self, ExportHead, ExportPage, ExportRequest, ExportSelection, ReadPoint};
+use waggle_recall::turns;
 
 use crate::call::Call;
 use crate::engine::Engine;
@@ -67,6 +68,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ExportRequest) -> Resu
             tombstones: request.tombstones,
         },
         selection,
+        is_administrator: request.is_administrator,
     };
     // Not awaited: it ends with its reader, or at the end of its time.
     tokio::task::spawn_blocking(move || {
@@ -89,6 +91,7 @@ struct Job {
     scope: ExportScope,
     kinds: ExportKinds,
     selection: Option<Selection>,
+    is_administrator: bool,
 }
 
 struct Selection {
@@ -160,8 +163,11 @@ impl Job {
             records = records.select(&selection.memories, &selection.turns);
         }
         for mut record in records.flat_map(in_parts) {
-            if let Record::Turn(turn, _) = &mut record {
-                mark_for_export(rows, turn);
+            match &mut record {
+                // The key of a restore reads a backup.
+                Record::Turn(turn, _) if self.call.rights.viewer.is_privileged => mark_for_export(rows, turn),
+                _ if self.call.rights.viewer.is_privileged => {}
+                record => hide_words(rows, record, self.is_administrator),
             }
             let encoded = encode_record(&record);
             bytes += encoded.len();
@@ -179,6 +185,30 @@ impl Job {
         }
         page.last = true;
         let _ = pages.send(checked(&view, page));
+    }
+}
+
+/// A hash lets its reader test guesses of the hidden words. An administrator gets it, so that a tenant which imports the file does not
+/// store the same message or note again.
+fn hide_words(rows: TenantRows<'_>, record: &mut Record, keeps_hashes: bool) {
+    match record {
+        Record::Session(session) => session.title = turns::title(rows, session),
+        Record::Turn(turn, message) => {
+            if blank_for_export(rows, turn) && !keeps_hashes {
+                *message = None;
+            }
+        }
+        Record::Memory(record) => {
+            for (number, evidence) in std::mem::take(&mut record.evidence) {
+                record.evidence.push((number, turns::blank_quote(rows, evidence)));
+            }
+        }
+        Record::Tombstone(_, tombstone) => {
+            if let Some(erased) = tombstone.of.as_mut().filter(|_| !keeps_hashes) {
+                erased.content_hash = Default::default();
+            }
+        }
+        Record::Link(_) | Record::Redirect(_) => {}
     }
 }
 

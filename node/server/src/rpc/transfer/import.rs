@@ -5,19 +5,19 @@ mod batch;
 mod erased;
 mod records;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tonic::Streaming;
 use waggle_domain::apply::apply;
 use waggle_domain::cluster::meta::ShardId;
-use waggle_domain::graph::attributes::Audience;
 use waggle_domain::graph::record::Record;
 use waggle_domain::state::command::{Command, Entry};
 use waggle_domain::state::import::{ConflictReason, ImportRecords, Imported, RecordKind};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::typed;
-use waggle_formats::foreign::has_private;
+use waggle_formats::redaction::Texts;
 use waggle_proto::log::encode_record;
 use waggle_proto::wire::{self, ImportCount, ImportHead, ImportPart, ImportReply, RenamedMemory};
 
@@ -27,7 +27,7 @@ use crate::error::CallError;
 use crate::guards::redaction;
 use batch::Batch;
 use erased::LeftOut;
-use records::Reader;
+use records::{Origin, Reader};
 
 /// Most records of an import that is only tried out: all of them are held until its end.
 const TRIED_RECORDS_MAX: usize = 100_000;
@@ -49,6 +49,7 @@ pub(super) async fn handle(
         .await?
         .ok_or_else(|| CallError::invalid("head", "the stream of an import is empty"))?;
     let mut import = Import::begin(engine, &first)?;
+    import.refuse_unlisted().await?;
     let mut part = Some(first);
     while let Some(found) = part {
         let taken = import.take(found.records).await;
@@ -73,9 +74,19 @@ pub(in crate::rpc) async fn import_records(call: Call, records: Vec<Record>) -> 
         accept_unsearched: true,
         ..ImportHead::default()
     };
-    let mut import = Import::new(call, head)?;
+    let mut import = Import::new(call, head, Origin::Tenant)?;
     import.take(records.iter().map(encode_record).collect()).await?;
     import.finish().await
+}
+
+/// People would not find such a project, because what they name and the list lacks is their personal memory.
+fn not_listed(projects: &BTreeSet<String>) -> CallError {
+    let names = Vec::from_iter(projects.iter().map(crate::federation::quoted)).join(" ");
+    let what = format!(
+        "the file has projects that your organisation has not listed; an administrator shares them with `waggle project add {names}`, \
+         or --project imports everything into one project"
+    );
+    CallError::rejected("repository_not_listed", what)
 }
 
 async fn next(parts: &mut Streaming<ImportPart>) -> Result<Option<ImportPart>, CallError> {
@@ -102,8 +113,8 @@ struct Import {
     erased: LeftOut,
     commands: u32,
     renamed: Vec<RenamedMemory>,
-    for_end_users: u64,
     with_private_text: u64,
+    masked: u64,
 }
 
 impl Import {
@@ -116,12 +127,12 @@ impl Import {
         if call.rights.permissions.is_some() {
             return Err(crate::guards::permissions::needs_unrestricted());
         }
-        Self::new(call, head)
+        Self::new(call, head, Origin::File)
     }
 
-    fn new(call: Call, head: ImportHead) -> Result<Self, CallError> {
+    fn new(call: Call, head: ImportHead, origin: Origin) -> Result<Self, CallError> {
         let format = call.engine.placement.load().format;
-        let reader = Reader::new(&head, &call.principal, &call.rights.viewer, format)?;
+        let reader = Reader::new(&head, &call.principal, &call.rights.viewer, format, origin)?;
         Ok(Self {
             batch: Batch::default(),
             tried: Vec::new(),
@@ -130,7 +141,7 @@ impl Import {
             erased: LeftOut::default(),
             commands: 0,
             renamed: Vec::new(),
-            for_end_users: 0,
+            masked: 0,
             with_private_text: 0,
             reader: Arc::new(reader),
             head,
@@ -138,16 +149,44 @@ impl Import {
         })
     }
 
+    /// Before any record is stored, because a retry with `--project` would find its ID taken.
+    async fn refuse_unlisted(&mut self) -> Result<(), CallError> {
+        let reader = Arc::clone(&self.reader);
+        let mut names = BTreeSet::from_iter(std::mem::take(&mut self.head.projects));
+        self.call.linearize().await?;
+        let unlisted = self.call.read(move |_, rows| {
+            let projects = rows.project_settings();
+            names.retain(|name| reader.is_unlisted(rows, projects.list(), name));
+            Ok(names)
+        });
+        let unlisted = unlisted.await?;
+        if unlisted.is_empty() {
+            return Ok(());
+        }
+        Err(not_listed(&unlisted))
+    }
+
     /// Reads encoded records and proposes them whenever a command is full.
     async fn take(&mut self, encoded: Vec<Vec<u8>>) -> Result<(), CallError> {
         let (reader, renamed_room) = (Arc::clone(&self.reader), RENAMED_MAX.saturating_sub(self.renamed.len()));
         let policies = redaction::policies(&self.call).await?;
-        let read = self
+        let texts = if self.call.rights.viewer.is_privileged {
+            Texts::Restored
+        } else {
+            Texts::New
+        };
+        let (read, private, changed) = self
             .call
             .read(move |engine, rows| {
-                redaction::with_pass(engine, &policies, |pass| reader.read(rows, pass, encoded, renamed_room))
+                redaction::with_pass(engine, &policies, texts, |pass| {
+                    let read = reader.read(rows, pass, encoded, renamed_room)?;
+                    Ok((read, pass.private(), pass.masked()))
+                })
             })
             .await?;
+        self.with_private_text += private as u64;
+        self.masked += (changed - private) as u64;
+        self.erased.report.turns.unchanged += read.present_turns;
         self.renamed.extend(read.renamed);
         for id in read.erased {
             self.erased.report.memories.unchanged += 1;
@@ -156,28 +195,12 @@ impl Import {
                 .conflict(RecordKind::Memory, id.bytes(), ConflictReason::Erased, "");
         }
         for (record, bytes) in read.records {
-            self.note_readers(&record);
             if self.batch.is_full_with(bytes) {
                 self.flush(false).await?;
             }
             self.batch.push(record, bytes);
         }
         Ok(())
-    }
-
-    /// Counts what the importer is to be warned of.
-    fn note_readers(&mut self, record: &Record) {
-        let (scope, text, is_the_teams) = match record {
-            Record::Memory(record) => {
-                let is_the_teams = record.memory.attributes().audience("") == Audience::Team
-                    || (self.call.is_for_team && crate::rpc::tags::has_extension(&self.call));
-                (&record.memory.scope, &record.memory.content, is_the_teams)
-            }
-            Record::Turn(turn, _) => (&turn.scope, &turn.text, false),
-            _ => return,
-        };
-        self.for_end_users += u64::from(scope.project_key().is_empty() && !is_the_teams);
-        self.with_private_text += u64::from(has_private(text));
     }
 
     async fn finish(&mut self) -> Result<ImportReply, CallError> {
@@ -349,7 +372,7 @@ impl Import {
             conflict_count: report.conflict_count,
             commands: self.commands,
             renamed: std::mem::take(&mut self.renamed),
-            for_end_users: self.for_end_users,
+            masked: self.masked,
             with_private_text: self.with_private_text,
         }
     }

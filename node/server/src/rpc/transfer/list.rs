@@ -277,9 +277,7 @@ impl Page<'_> {
                 return None;
             }
             let bytes = turn.text.len();
-            if self.request.hides_deleted {
-                turn = waggle_recall::turns::blanked(self.rows, turn);
-            }
+            turn = waggle_recall::turns::blanked(self.rows, turn);
             // Its reader expects a text.
             if turn.text.is_empty() {
                 turn.text = " ".repeat(bytes);

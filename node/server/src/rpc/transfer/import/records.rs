@@ -8,7 +8,8 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{ErasedId, MemoryId, Principal};
 use waggle_domain::base::owner::{end_user_prefix, person_of};
 use waggle_domain::base::scope::{Scope, name_key};
-use waggle_domain::governance::repositories::Repositories;
+use waggle_domain::governance::projects::List;
+use waggle_domain::governance::repositories::{Repositories, is_shared_name};
 use waggle_domain::governance::viewer::Viewer;
 use waggle_domain::graph::deleted_source::DeletedSource;
 use waggle_domain::graph::memory::Memory;
@@ -23,7 +24,7 @@ use waggle_domain::state::import::{ImportStrategy, RecordKind, overwrites_newer}
 use waggle_domain::state::outcome::Rejection;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::redaction::{ImportRedactor, Pass};
-use waggle_language::deleted::keep_for_import;
+use waggle_language::deleted::{deleted_spans, keep_for_import};
 use waggle_proto::log::{decode_record, encode_record};
 use waggle_proto::wire::import_head::Strategy;
 use waggle_proto::wire::{ImportHead, RenamedMemory};
@@ -39,6 +40,14 @@ const RECORD_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// The member of metadata that names an author who is not believed.
 const CLAIMED_AUTHOR: &str = "claimed_author";
+
+/// Where the records of an import come from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Origin {
+    File,
+    /// A move copies them, and has checked their projects.
+    Tenant,
+}
 
 /// Reads the records of one import.
 pub(super) struct Reader {
@@ -58,6 +67,8 @@ pub(super) struct Reader {
     /// The importer has chosen that everything applies to every repository.
     is_for_all: bool,
     is_per_user: bool,
+    /// No project was chosen for the file, so each of its projects must be listed.
+    needs_listing: bool,
     /// The cluster's. A shard has it only from its first write on.
     format: FormatVersion,
 }
@@ -68,6 +79,8 @@ pub(super) struct Read {
     /// Memories of a branch that were erased here, under the ids of the file: a branch revives nothing.
     pub(super) erased: Vec<MemoryId>,
     pub(super) renamed: Vec<RenamedMemory>,
+    /// Turns with blanks for hidden words, which are stored here already.
+    pub(super) present_turns: u64,
 }
 
 impl Reader {
@@ -76,6 +89,7 @@ impl Reader {
         importer: &Principal,
         viewer: &Arc<Viewer>,
         format: FormatVersion,
+        origin: Origin,
     ) -> Result<Self, CallError> {
         if let Some(project) = &head.project
             && (project.len() > Scope::FIELD_BYTES_MAX || project.contains('\0'))
@@ -115,6 +129,10 @@ impl Reader {
             undelete: head.undelete.then(Mutex::default),
             importer: Arc::clone(viewer),
             is_per_user: head.per_user,
+            needs_listing: origin == Origin::File
+                && head.project.is_none()
+                && !viewer.is_privileged
+                && format >= FormatVersion::FIFTH,
             format,
             is_for_all: head.project.as_deref() == Some(""),
         })
@@ -135,6 +153,7 @@ impl Reader {
             records: Vec::with_capacity(encoded.len()),
             erased: Vec::new(),
             renamed: Vec::new(),
+            present_turns: 0,
         };
         let list = rows.project_settings().list().to_stored();
         for bytes in encoded {
@@ -189,6 +208,11 @@ impl Reader {
             else {
                 continue;
             };
+            let has_blanks = deleted_sources.contains(&DeletedSource::Stored);
+            if (has_blanks || !self.importer.is_privileged) && is_present(rows, &record, has_blanks) {
+                read.present_turns += 1;
+                continue;
+            }
             let masked = pass.masked();
             self.redactor
                 .lock()
@@ -199,7 +223,7 @@ impl Reader {
             if let Record::Turn(turn, _) = &mut record {
                 keep_for_import(self.format, turn, &deleted_sources, pass.masked() == masked);
             }
-            for record in self.finished(rows, record)? {
+            for record in self.finished(rows, record, has_blanks && pass.masked() == masked)? {
                 let bytes = encode_record(&record).len();
                 read.records.push((record, bytes));
             }
@@ -207,9 +231,17 @@ impl Reader {
         Ok(read)
     }
 
-    /// Where a record goes that was personal, or whose project the tenant has not listed: into the importer's personal memory.
+    /// A service writes to any project that it names, so it may also import into one that is in use.
+    pub(super) fn is_unlisted(&self, rows: TenantRows<'_>, list: &List, project: &str) -> bool {
+        self.needs_listing
+            && is_shared_name(project)
+            && !list.admits(project)
+            && (self.importer.person.is_some() || rows.project(project).is_none())
+    }
+
+    /// Where a person's record goes that was personal, or has no project that the tenant lists: into their personal memory.
     fn personal_project(&self, list: &Repositories, record: &Record) -> Result<Option<String>, CallError> {
-        let Some(project) = project_in(record).filter(|_| !self.importer.is_privileged) else {
+        let Some(project) = record.project().filter(|_| !self.importer.is_privileged) else {
             return Ok(None);
         };
         let chosen = if self.is_for_all {
@@ -233,7 +265,7 @@ impl Reader {
 
     /// The project in which a record stays, if end users are kept apart.
     fn users_project(&self, record: &Record) -> Result<Option<String>, CallError> {
-        let Some(project) = project_in(record).filter(|_| self.is_per_user) else {
+        let Some(project) = record.project().filter(|_| self.is_per_user) else {
             return Ok(None);
         };
         let application = name_key(self.preparation.project.as_deref().unwrap_or_default());
@@ -299,12 +331,13 @@ impl Reader {
 
     /// What the rules read in a memory is read again here, unless the file is trusted as a whole: nobody else's file
     /// decides what merges with what.
-    fn finished(&self, rows: TenantRows<'_>, record: Record) -> Result<Vec<Record>, CallError> {
+    fn finished(&self, rows: TenantRows<'_>, record: Record, has_blanks: bool) -> Result<Vec<Record>, CallError> {
         let mut record = match record {
             Record::Memory(record) => record,
             Record::Turn(turn, message) => {
                 // A text that is not what the message said, such as a redacted one, is not that message.
-                let message = message.filter(|message| message.content == content_of(turn.role, &turn.text));
+                let message =
+                    message.filter(|message| has_blanks || message.content == content_of(turn.role, &turn.text));
                 return Ok(vec![Record::Turn(turn, message)]);
             }
             other => return Ok(vec![other]),
@@ -335,13 +368,22 @@ impl Reader {
     }
 }
 
-fn project_in(record: &Record) -> Option<&str> {
-    match record {
-        Record::Session(session) => Some(&session.project),
-        Record::Turn(turn, _) => Some(&turn.scope.project),
-        Record::Memory(record) => Some(&record.memory.scope.project),
-        Record::Link(_) | Record::Redirect(_) | Record::Tombstone(..) => None,
+/// Whether a turn of a file is the stored one, with blanks for some of its words. A turn with hidden words is not compared, because
+/// the report would confirm each guess of a letter.
+fn is_present(rows: TenantRows<'_>, record: &Record, has_blanks: bool) -> bool {
+    let Record::Turn(turn, _) = record else {
+        return false;
+    };
+    let Some(stored) = rows.turn(turn.id) else {
+        return false;
+    };
+    if !deleted_spans(rows, &stored).is_empty() {
+        return true;
     }
+    let mut bytes = turn.text.bytes().zip(stored.text.bytes());
+    has_blanks
+        && stored.text.len() == turn.text.len()
+        && bytes.all(|(in_file, here)| in_file == here || in_file == b' ')
 }
 
 /// Other products date their edits and do not number them. An edit that is later than the stored text gets the next version.
