@@ -254,7 +254,12 @@ impl Reader<'_> {
         if self.hidden.contains(&Rc::as_ptr(node)) || tag == "private" {
             of_sheets.is_hidden = Some(true);
         }
-        let mut look = css::look(&attribute(node, "style").unwrap_or_default()).over(&of_sheets);
+        let style = attribute(node, "style").unwrap_or_default();
+        let mut look = css::look(&style).over(&of_sheets);
+        // Layouts and animations set these on the elements around visible text.
+        if css::is_invisible(&style) && children(node).iter().all(|child| name(child).is_empty()) {
+            look.is_hidden = Some(true);
+        }
         let is_closed = tag == "dialog" && attribute(node, "open").is_none();
         let has_hidden = attribute(node, "hidden").is_some_and(|value| value != "until-found");
         // A script shows a body that waits for it.

@@ -113,8 +113,26 @@ async fn an_import_publishes_no_hidden_file_and_no_draft() -> Result<()> {
     office.write("wiki/.plans.md", "A zebracorn is joining.")?;
     office.write("wiki/a.md", "---\nDraft: true\n---\nA zebracorn gets a raise.")?;
     office.write("wiki/b.md", "\n\n---\ndraft: true\n---\nA zebracorn gets a car.")?;
+    office.write("wiki/.gitignore", "local/\n")?;
+    office.write("wiki/local/c.md", "A zebracorn resigns.")?;
+    assert!(office.command("git", "init --quiet wiki").status().await?.success());
+    let (code, _, errors) = attempt(office.waggle(&office.ben, "import --project notes wiki")?).await?;
+    assert_eq!(code, 0, "{errors}");
+
+    let hidden = "<div style='color: red; display: none'><div>A</div>\n\nzebracorn</div>\n\nTea <b hidden>zebracorn</b> is free.";
+    office.write("wiki/d.md", format!("Write `<p hidden>` like this.\n\n{hidden}"))?;
+    office.write(
+        "wiki/e.html",
+        "<p>Soup<p style='opacity:0'>zebracorn<p style='font-size:0px'>zebracorn",
+    )?;
     office.import("wiki").await?;
     let all = office.everything().await?;
-    assert!(all.contains("canteen") && !all.contains("zebracorn"), "{all}");
+    assert!(
+        ["canteen", "is free", "like this", "Soup"]
+            .iter()
+            .all(|words| all.contains(words)),
+        "{all}"
+    );
+    assert!(!all.contains("zebracorn"), "{all}");
     Ok(())
 }

@@ -268,7 +268,11 @@ fn outcome(verb: &str, memory: &Memory) -> String {
 
 fn change_scope(line: &Line, project: &str, kind: &str) -> Result<()> {
     let client = line.client.public()?;
-    let stored = match client.post(&format!("{}/scope", path_of(&line.id)), &json!({"project": project})) {
+    let mut change = json!({"project": project});
+    if project == PERSONAL {
+        change["keep_original"] = json!(true);
+    }
+    let stored = match client.post(&format!("{}/scope", path_of(&line.id)), &change) {
         Err(error) if lacks_operation(&Failure::from_error(&error)) => store_again(&client, line, project, kind)?,
         stored => stored?,
     };

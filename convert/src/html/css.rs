@@ -4,6 +4,18 @@ use std::collections::{HashMap, HashSet};
 
 use crate::styles::{Look, Position};
 
+/// Whether an element's own text has no size, or is transparent.
+pub(super) fn is_invisible(declarations: &str) -> bool {
+    let declarations = declarations.replace("!important", "").to_ascii_lowercase();
+    let mut pairs = declarations.split(';').filter_map(|one| one.split_once(':'));
+    pairs.any(|(name, value)| matches!(name.trim(), "opacity" | "font-size") && is_zero(value.trim()))
+}
+
+fn is_zero(value: &str) -> bool {
+    let number = value.trim_end_matches(|one: char| one.is_ascii_alphabetic() || one == '%');
+    !number.is_empty() && number.bytes().all(|byte| byte == b'0' || byte == b'.')
+}
+
 pub(super) fn look(declarations: &str) -> Look {
     let mut look = Look::default();
     for declaration in declarations.split(';') {

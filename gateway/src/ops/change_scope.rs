@@ -14,15 +14,17 @@ use crate::route::Call;
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct ChangeScope {
     node_id: Id,
-    /// A project to move it to, `.all` for the whole team, or `.personal` for the caller's own preference
+    /// A project to move it to, `.all` for the whole team, or `.personal` for the caller alone
     project: Text<SCOPE_PART_BYTES_MAX>,
+    /// With `.personal`: copy the line as the caller's own preference, and leave the original for the others
+    keep_original: bool,
 }
 
 impl Operation for ChangeScope {
     type Output = Stored;
     const TITLE: &str = "Move a line, or apply it to every repository";
     const DESCRIPTION: &str = "The line keeps its kind, pin and origin. A move to a project takes along what it replaced, and \
-                               deletes the originals; out of a private project, it retires the line and leaves its history. With .all or .personal, whoever cannot read that keeps the original.";
+                               deletes the originals; out of a private project, it retires the line and leaves its history. With .all, whoever cannot read that keeps the original.";
     const EFFECT: Effect = Effect::IdempotentWrite;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
@@ -30,9 +32,13 @@ impl Operation for ChangeScope {
             .caller
             .person()
             .is_some_and(|person| person.project() == self.project.0);
-        let moves = !cx.call.is_for_team && !is_personal;
+        let is_preference = is_personal && self.keep_original;
+        let moves = !cx.call.is_for_team && !is_preference;
+        if moves && self.keep_original {
+            return Err(Fault::validation("keep_original", "needs the project .personal"));
+        }
         // A person's write to a project that they cannot share becomes personal, which would take the note from the team.
-        if moves && !is_shared_name(&self.project.0) {
+        if moves && !is_personal && !is_shared_name(&self.project.0) {
             let what = "give .all, .personal, or a shared project to which you may write";
             return Err(Fault::validation("project", what));
         }
@@ -71,7 +77,7 @@ impl Operation for ChangeScope {
             label: label.unwrap_or(original.label),
             content: found.line,
             // Only preferences follow a person into every repository.
-            kind: if is_personal {
+            kind: if is_preference {
                 Kind::Preference.number().into()
             } else {
                 original.kind

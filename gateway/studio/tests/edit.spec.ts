@@ -148,7 +148,8 @@ test("the inbox resolves a conflict and merges duplicates", async ({ page, api }
 });
 
 test("an export imports into another tenant after a preview", async ({ page, dev, api, tenant }) => {
-    await api.link(await api.store("Invoices are archived"), "depends_on", await api.store("Glacier holds cold data"));
+    const store = (content: string) => api.store(content, { project: "books" });
+    await api.link(await store("Invoices are archived"), "depends_on", await store("Glacier holds cold data"));
     await signIn(page, api, "#page=transfer");
     const [download] = await Promise.all([page.waitForEvent("download"), button(page, "Download").click()]);
     expect(download.suggestedFilename()).toMatch(/\.json$/);

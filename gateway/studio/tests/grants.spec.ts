@@ -121,7 +121,7 @@ test("the links of search and fetch open their result, also across a sign-in", a
     await expect(inspector(page)).toContainText("The office is in Berlin");
     for (const [project, user_message] of [
         ["team/shop", "door code 4417"],
-        ["", "ferry timetable 9052"],
+        [".all", "ferry timetable 9052"],
         [".personal", "dentist 3318"],
     ] as const) {
         await api.tool("observe_conversation", {

@@ -1,7 +1,7 @@
 // The page of a project, and what waits beside it.
 import { readFileSync } from "node:fs";
 import type { Page } from "@playwright/test";
-import type { Api } from "./dev-server.ts";
+import { type Api, createKey } from "./dev-server.ts";
 import { button, choose, expect, expectAccessible, openPage, openTab, signIn, test } from "./fixtures.ts";
 
 const CHARTS = "git.example/acme/charts";
@@ -79,7 +79,9 @@ test("a recurring failure is hidden, brought back, and made a trap", async ({ pa
     await expect(page.getByRole("row", { name: "Start the gauge" }).locator(".type")).toHaveText("trap");
 });
 
-test("a repository opens on its rules, and others and end users are found by name", async ({ page, api }) => {
+test("a repository opens on its rules, and others and end users are found by name", async ({ page, dev, tenant }) => {
+    // Only an administrator's lists have end users.
+    const api = await createKey(dev, tenant, ["graph:read", "graph:write", "admin:read"]);
     await api.store("Tide tables are in UTC.", { project: "git.example/acme/tides", node_type: "rule" });
     await api.store("Give depths in fathoms.", { project: CHARTS, node_type: "rule" });
     await api.store("I pay by invoice.", { project: "shop/users/u1", node_type: "preference" });

@@ -2,8 +2,8 @@ import { createKey } from "./dev-server.ts";
 import { button, expect, inspector, openDetails, openPage, results, signIn, test } from "./fixtures.ts";
 
 test("a read-only key can change nothing", async ({ page, dev, tenant, api }) => {
-    const id = await api.store("We decided to use PostgreSQL", { node_type: "decision" });
-    const other = await api.store("We decided to use MySQL", { node_type: "decision" });
+    const id = await api.store("We decided to use PostgreSQL", { node_type: "decision", project: "p" });
+    const other = await api.store("We decided to use MySQL", { node_type: "decision", project: "p" });
     const state = async () => (await api.graph()).nodes.map(({ id, version, state }) => ({ id, version, state }));
     const before = await state();
     const { edges } = await api.graph();

@@ -225,7 +225,7 @@ test("a lead sets up a team and does the daily jobs", async ({ page, otherDevice
             );
         });
 
-        await test.step("keep a note from an application's end users", async () => {
+        await test.step("a note without a project needs no review for end users", async () => {
             const content = "Refunds over 50 need a second look.";
             const body = { tenant_id: "team", name: "Shop", service: true };
             const { key } = await new Api(server.adminUrl, server.operatorKey).call<{ key: string }>(
@@ -237,10 +237,10 @@ test("a lead sets up a team and does the daily jobs", async ({ page, otherDevice
             await shop.store(content);
             await shop.store("I pay by invoice.", { project: "shop/users/u1" });
             await openPage(page, "People");
-            const notes = page.getByRole("region", { name: "Notes that end users read" });
-            await expect(notes).toContainText(content);
-            await button(notes, "Keep for the team").click();
-            await expect(notes).toBeHidden();
+            await expect(page.getByRole("region", { name: "Use of memory" })).toBeVisible();
+            await expect(page.getByRole("region", { name: "Notes that end users read" })).toBeHidden();
+            const told = await shop.call("POST", "/api/context", { project: "shop/users/u1", query: "refunds" });
+            expect(JSON.stringify(told)).not.toContain("second look");
         });
 
         await test.step("see whether memory is used, promote somebody, and remove a leaver", async () => {

@@ -89,6 +89,18 @@ async fn a_model_recognises_and_replaces_what_was_stored_without_a_project() -> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_note_that_moves_into_personal_memory_leaves_its_project() -> Result<()> {
+    let firm = Firm::sharing("shop").await?;
+    let id = firm.hana.store("shop", "Olga is seeing a lawyer").await?;
+    let (is_done, printed) = firm.run(&firm.hana, &format!("memory edit {id} --move-to .personal"))?;
+    ensure!(is_done, "{printed}");
+    ensure!(!export(&firm.ben).await?.contains("lawyer") && !firm.ben.finds("Olga", "lawyer").await?);
+    let own = firm.hana.get("/api/graph/nodes?project=.personal").await?;
+    assert_eq!(own["nodes"][0]["node_type"], "fact");
+    firm.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_export_with_an_unlisted_project_is_refused_with_the_remedy() -> Result<()> {
     let firm = Firm::sharing("shop").await?;
     let stranger = firm.operator.issue("Kei", json!({})).await?;

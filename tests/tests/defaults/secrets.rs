@@ -68,8 +68,14 @@ async fn an_unclosed_tag_hides_the_rest_of_a_message_and_is_refused_in_a_note() 
     let firm = Firm::sharing("shop").await?;
     let unclosed = "Plan the rota. <private>Olga has chemotherapy.";
     assert_eq!(firm.hana.try_store("shop", unclosed).await?.0, 400);
-    let message = json!({"role": "user", "content": unclosed});
-    let handoff = json!({"project": "shop", "session_id": "s", "messages": [message]});
+    let said = [
+        ("user", unclosed),
+        ("assistant", "Done."),
+        ("user", "And Tuesday?"),
+        ("assistant", "Olga has chemotherapy."),
+    ];
+    let messages = said.map(|(role, content)| json!({"role": role, "content": content}));
+    let handoff = json!({"project": "shop", "session_id": "s", "messages": messages});
     firm.hana.call("POST /api/transcripts/handoff", handoff).await?;
     let stored = export(&firm.admin).await?;
     ensure!(

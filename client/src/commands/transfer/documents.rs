@@ -3,7 +3,7 @@
 mod choose;
 mod convert;
 mod decode;
-mod git;
+pub(super) mod git;
 mod paths;
 mod pdf;
 mod program;

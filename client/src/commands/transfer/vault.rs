@@ -1,6 +1,7 @@
 //! A folder of notes as one ZIP, in a file without a name. What is packed is decided in waggle-formats, as for every other
 //! reader of vaults.
 
+use std::collections::BTreeSet;
 use std::fs::{self, DirEntry, File};
 use std::io::{BufWriter, Read as _};
 use std::path::{Path, PathBuf};
@@ -10,7 +11,10 @@ use waggle_domain::base::encoding::{LineEndings, decode};
 use waggle_formats::foreign::Skipped;
 use waggle_formats::vault::{ArchiveError, ArchiveLimits, BASE_PATH, FILE_BYTES_MAX, Packer, belongs, is_note};
 
+use waggle_formats::vault::documents::is_draft;
+
 use super::cursor_rules;
+use super::documents::git;
 use super::memory_folder::{MemoryFolder, is_index};
 use super::progress::Progress;
 use super::source::Upload;
@@ -23,8 +27,17 @@ const BASE_BYTES_MAX: usize = 128 << 20;
 /// Packs the readable notes of a folder and names the other files.
 pub(super) fn pack(folder: &Path, progress: &Progress) -> Result<Upload> {
     let mut found = Found::default();
+    match git::ignored(folder) {
+        Ok(paths) => found.ignored.extend(paths),
+        Err(error) if folder.join(".git").exists() => {
+            bail!("Git cannot tell which files it ignores, so nothing was imported: {error}")
+        }
+        Err(_) => {}
+    }
     found.collect(folder, "", 0)?;
-    let Found { mut files, mut skipped } = found;
+    let Found {
+        mut files, mut skipped, ..
+    } = found;
     files.sort_by_cached_key(|(path, _)| (is_index(path), path.clone()));
     let mut memory_folder = MemoryFolder::default();
     ensure!(files.iter().any(|(path, _)| path != BASE_PATH), "it has no .md file");
@@ -36,6 +49,7 @@ pub(super) fn pack(folder: &Path, progress: &Progress) -> Result<Upload> {
             continue;
         }
         match read_note(place) {
+            Ok(text) if is_draft(path, &text) => skipped.leave_out("draft"),
             Ok(text) => match memory_folder.screen(path, &text) {
                 Some(why) => skipped.mention(path, why),
                 None => packer.put(path, &text)?,
@@ -128,6 +142,8 @@ struct Found {
     /// The path in the vault, and the path on disk.
     files: Vec<(String, PathBuf)>,
     skipped: Skipped,
+    /// What Git ignores. The paths of folders end in `/`.
+    ignored: BTreeSet<String>,
 }
 
 /// Whether the owner of a folder has hidden a file or a folder in it. With `takes_rules`, Cursor's rules and a vault's own record of its
@@ -187,9 +203,11 @@ impl Found {
         } else {
             cursor_rules::path_of(path).unwrap_or_else(|| path.to_owned())
         };
+        let is_ignored = self.ignored.contains(path) || self.ignored.contains(&format!("{path}/"));
         match belongs(&file) {
             Ok(false) => {}
             Ok(true) if is_hidden(entry, path, true) => self.skipped.leave_out("hidden"),
+            Ok(true) if is_ignored && !BASE_PATH.starts_with(path) => self.skipped.leave_out("ignored_by_git"),
             Ok(true) if kind.is_dir() => self.collect(&entry.path(), &format!("{path}/"), depth + 1)?,
             Ok(true) if kind.is_file() => self.files.push((file, entry.path())),
             Ok(true) => bail!("is a link or another special file"),

@@ -8,6 +8,60 @@ use regex::{Captures, Regex};
 use super::markdown::{self, pattern};
 use super::page::{Block, Outline};
 
+static HIDING_TAG: LazyLock<Regex> = LazyLock::new(|| {
+    let attribute = r#"\s+[\w:-]+(?:\s*=\s*(?:"[^"]*"|'[^']*'|[^\s"'>]+))?"#;
+    let style = r#"style\s*=\s*["'](?:[^"'>]*[;\s])?(?:display\s*:\s*none|visibility\s*:\s*hidden)"#;
+    pattern(&format!(
+        r"(?i)<([a-z][\w-]*)(?:{attribute})*?\s+(?:hidden[\s=>]|{style})"
+    ))
+});
+static ANY_TAG: LazyLock<Regex> = LazyLock::new(|| pattern(r"(?i)<(/?)([a-z][\w-]*)[^>]*?(/?)>"));
+const VOID_ELEMENTS: [&str; 6] = ["br", "hr", "img", "input", "link", "meta"];
+
+/// Leaves out the elements that their own attributes hide. One that is never closed hides the rest, as in a browser.
+pub(super) fn without_hidden(text: &str) -> String {
+    if !HIDING_TAG.is_match(text) {
+        return text.to_owned();
+    }
+    let mut html = Vec::new();
+    for (event, range) in Parser::new(text).into_offset_iter() {
+        if matches!(event, Event::Html(_) | Event::InlineHtml(_)) {
+            html.push(range);
+        }
+    }
+    let mut kept = String::new();
+    let mut done = 0;
+    for found in HIDING_TAG.captures_iter(text) {
+        let start = found.get_match().start();
+        let next_html = html.get(html.partition_point(|range| range.end <= start));
+        if start < done || !next_html.is_some_and(|range| range.contains(&start)) {
+            continue;
+        }
+        kept.push_str(text.get(done..start).unwrap_or_default());
+        done = start + element_length(text.get(start..).unwrap_or_default(), &found[1]);
+    }
+    kept + text.get(done..).unwrap_or_default()
+}
+
+fn element_length(text: &str, name: &str) -> usize {
+    let is_void = VOID_ELEMENTS.iter().any(|void| void.eq_ignore_ascii_case(name));
+    let mut depth = 0_usize;
+    for tag in ANY_TAG
+        .captures_iter(text)
+        .filter(|tag| tag[2].eq_ignore_ascii_case(name))
+    {
+        if !tag[1].is_empty() {
+            depth = depth.saturating_sub(1);
+        } else if tag[3].is_empty() && !is_void {
+            depth += 1;
+        }
+        if depth == 0 {
+            return tag.get_match().end();
+        }
+    }
+    text.len()
+}
+
 static INVISIBLE: LazyLock<Regex> =
     LazyLock::new(|| pattern(r"(?is)<script\b.*?</script>|<style\b.*?</style>|<svg\b.*?</svg>"));
 /// Tags that only lay a page out.

@@ -24,12 +24,11 @@ pub(super) struct Judged {
 
 const WARNINGS_MAX: usize = 20;
 
-/// An answer repeats the private words of its question. The node cannot know those once a hook has denied or changed the question.
+/// Answers repeat the private words of a question. The node cannot know those once a hook has denied or changed the question.
 fn remove_repeated_private_words(messages: &mut [wire::HandoffMessage], new: &[u32]) {
     let mut private = PrivateWords::default();
     for (index, message) in (0..).zip(messages) {
         if message.role == u32::from(Role::User.number()) {
-            private = PrivateWords::default();
             private.note(&message.text);
         } else if new.binary_search(&index).is_ok() {
             message.text = private.remove_from(&message.text);

@@ -43,7 +43,7 @@ fn output(folder: &Path, arguments: &[&str]) -> Result<String> {
 }
 
 /// Paths from the folder, where those of folders end in `/`. Whoever names a folder that is itself ignored means all of it.
-pub(super) fn ignored(folder: &Path) -> Result<Vec<String>> {
+pub(in crate::commands::transfer) fn ignored(folder: &Path) -> Result<Vec<String>> {
     if matches!(git(folder, &["check-ignore", "--quiet", "."])?, Ending::Done(_)) && !folder.join(".git").exists() {
         return Ok(Vec::new());
     }

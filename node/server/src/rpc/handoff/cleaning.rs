@@ -76,7 +76,7 @@ pub(super) async fn clean(
 
 fn redact(pass: &mut Pass<'_>, project: &str, messages: &mut [HandoffMessage]) -> Result<Vec<Changed>, Error> {
     let mut changed = Vec::new();
-    // An answer repeats the private words of its question without their tags.
+    // Later answers repeat the private words of a question without their tags.
     let mut private = PrivateWords::default();
     for (index, message) in messages
         .iter_mut()
@@ -87,9 +87,7 @@ fn redact(pass: &mut Pass<'_>, project: &str, messages: &mut [HandoffMessage]) -
         let (places_before, private_before) = (pass.masked(), pass.private());
         pass.text(project, &format!("messages[{index}].content"), &mut message.text)?;
         let private_places = pass.private() - private_before;
-        if message.role == u32::from(Role::User.number()) {
-            private = PrivateWords::default();
-        } else {
+        if message.role != u32::from(Role::User.number()) {
             message.text = private.remove_from(&message.text);
         }
         if private_places > 0 {
