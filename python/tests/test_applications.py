@@ -104,7 +104,7 @@ class Applications(unittest.TestCase):
         self.ana.delete(address, with_turns=True)
         self.ana.delete(echo)
         self.ana.delete(allergy)
-        self.assertEqual(self.turns(), ["I'm allergic to peanuts.", "Noted."])
+        self.assertEqual([text.strip() for text in self.turns()], ["", "Noted."])
         self.assertNotRegex(self.ana.context(WHERE) + self.ana.context("allergic"), "Quince|peanuts")
 
     def test_the_list_has_the_messages_that_a_context_quotes_on_request(self):

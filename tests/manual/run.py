@@ -73,6 +73,8 @@ def is_shown(step: Step, printed: str) -> bool:
     """In a page, `...` stands for any text that it leaves out."""
     parts = words_of("\n".join(step.shown)).split("...")
     pattern = ".*".join(re.escape(part.strip()) for part in parts)
+    # On a busy machine a command shows its progress, in lines that a terminal overwrites.
+    printed = re.sub(r"\x1b\[K[^\n]*\n(?=\x1b\[K)|\x1b\[K", "", printed)
     return re.fullmatch(pattern, words_of(printed)) is not None
 
 

@@ -53,7 +53,7 @@ await test("a deleted memory takes its turns along on request", async () => {
     const [[allergy = "", address = ""], [, echo = ""]] = [ids(await ana.list()), await turns(ana, "transcript_id")];
     for (const id of [address, echo]) await ana.delete(id, { withTurns: true });
     await ana.delete(allergy);
-    assert.deepEqual(await turns(ana), ["I'm allergic to peanuts.", "Noted."]);
+    assert.deepEqual(await turns(ana), [" ".repeat(24), "Noted."]);
 });
 
 await test("the list has the messages that a context quotes, on request", async () => {

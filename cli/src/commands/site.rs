@@ -16,6 +16,7 @@ use waggle_client::failure::{self, Failure};
 use waggle_client::output::OutputArgs;
 use waggle_client::peers::{SITES, TEAM_SITES};
 use waggle_domain::federation::check_site_name;
+use waggle_domain::governance::members::Access;
 use waggle_proto::wire::site::{Empty, Overview, Rule, Selection, Share, Shared, Unshare};
 
 #[derive(clap::Subcommand, Debug)]
@@ -222,9 +223,20 @@ impl FeedArgs {
         }
     }
 
+    /// Only for such a project does the server choose a direction. If the list cannot be read, the server must decide.
+    fn may_have_read_only_project(&self) -> Result<bool> {
+        let path = format!("/api/admin/projects?tenant_id={}", self.tenant()?);
+        let Ok(listed) = self.peer.common.client.admin()?.get(&path) else {
+            return Ok(true);
+        };
+        let mut projects = listed["projects"].as_array().into_iter().flatten();
+        Ok(projects.any(|project| project["access"] == Access::ReadOnly.word()))
+    }
+
     /// Whether the operator wants to send the deletions from before format 3, if the rule would start to send any.
     fn ask_about_old_deletions(&self, share: &Share) -> Result<bool> {
-        let trial = json!({"tenant": share.tenant, "rule": share.rule, "is_default_direction": share.is_default_direction, "dry_run": true});
+        let mut trial = share_body(share);
+        trial["dry_run"] = json!(true);
         let planned = self
             .peer
             .common
@@ -272,6 +284,15 @@ fn overview(client: &Client, only: Option<&PeerArgs>) -> Result<Value> {
     if peers.is_empty() { Err(refusal) } else { Ok(own) }
 }
 
+/// A gateway of the last release refuses a field that it does not know, so options are sent only when they are on.
+fn share_body(share: &Share) -> Value {
+    let mut body = json!(share);
+    if let Some(fields) = body.as_object_mut() {
+        fields.retain(|_, value| *value != false);
+    }
+    body
+}
+
 pub(crate) fn run(verb: Verb) -> Result<()> {
     match verb {
         Verb::Invite(args) => join::invite(args),
@@ -296,7 +317,7 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
             dry_run,
             send_old_deletions,
         } => {
-            let is_default_direction = direction.is_none();
+            let is_default_direction = direction.is_none() && feed.may_have_read_only_project()?;
             let direction = direction.unwrap_or(Direction::Both);
             let send = matches!(direction, Direction::Both | Direction::Send);
             let receive = matches!(direction, Direction::Both | Direction::Receive);
@@ -318,11 +339,7 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
                 share.send_old_deletions = feed.ask_about_old_deletions(&share)?;
             }
             let sends_old = share.send_old_deletions;
-            let mut body = json!(share);
-            // An earlier release refuses a field that it does not know.
-            if let Some(fields) = body.as_object_mut().filter(|_| !sends_old) {
-                fields.remove("send_old_deletions");
-            }
+            let body = share_body(&share);
             feed.peer.post("share", body, |mut shared: Shared| {
                 if !transit && (send || receive) && shared.rules.iter().any(|rule| rule.transit) {
                     let warning = "unlike other rules for this peer, this one leaves out what third sites wrote; add --transit for that";

@@ -178,7 +178,7 @@ impl Site {
         if !dry_run {
             sharing = self
                 .commit(by, |directory| {
-                    check_peer(directory, peer).and_then(|()| next_policy(directory, tenant, peer, &change))
+                    check_peer(directory, peer).and_then(|()| next_policy(directory, tenant, peer, change))
                 })
                 .await?
                 .sharing(tenant, peer);
