@@ -255,7 +255,8 @@ impl Cluster {
         for number in 1..=self.shape.tenants {
             let id = format!("chaos-{number}");
             self.admin(&["tenant", "create", "--tenant-id", &id]).await?;
-            self.admin(&["project", "add", "*", "--tenant-id", &id]).await?;
+            self.admin(&["project", "add", "*", "--tenant-id", &id, "--json"])
+                .await?;
             let key = self
                 .admin(&["key", "create", "--tenant-id", &id, "--name", "agents"])
                 .await?;
