@@ -49,6 +49,8 @@ class Handler(BaseHTTPRequestHandler):
             self.respond(200, render(self.path[1:], site.origin_in_installers).encode())
         elif site.redirect_to:
             self.respond(302, location=site.redirect_to + self.path)
+        elif self.path == "/api/me" and site.is_available:
+            self.respond(200, json.dumps({"author": "key:laptop", "kind": "service", "repositories": ["*"]}).encode())
         elif self.path in files:
             self.respond(200, files[self.path].read_bytes())
         else:

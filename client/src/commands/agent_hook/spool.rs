@@ -338,6 +338,11 @@ fn send(client: &Client, mut handoff: Map<String, Value>) -> Result<Sent> {
     let folder = folder.as_ref().and_then(Value::as_str);
     if is_unchecked || folder.is_some() {
         let me = client.me()?;
+        // A proxy may answer 404 while the gateway is away. That must not pass for a list without this project.
+        ensure!(
+            !me.author.is_empty(),
+            "the gateway did not say which projects are shared"
+        );
         let project = folder
             .or(handoff.get("project").and_then(Value::as_str))
             .unwrap_or_default();
