@@ -16,7 +16,7 @@ try {
   const tls = { cert: readFileSync(`${work}/https.pem`), key: readFileSync(`${work}/https.key`) };
   await servers.start(binary, work, port, (await startProvider(tls, url.href)).issuer);
 
-  const memory = { label: "Ledger", content: "The ledger runs on PostgreSQL.", node_type: "fact" };
+  const memory = { label: "Ledger", content: "The ledger runs on PostgreSQL.", node_type: "fact", project: "books" };
   const stored = await call<{ id: string; author: string }>(await signInAs(url, "ada"), "store_node", memory);
   assert.equal(stored.author, "user:ada");
   const colleague = await signInAs(url, "grace");
