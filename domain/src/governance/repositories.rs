@@ -11,7 +11,7 @@ pub const SHARED: &str = "repositories.shared";
 /// In a call, stands for no project: what is stored there applies to every repository, and reaches no end user. A turn has no
 /// attribute to say so, which is why conversations are stored under this name itself.
 pub const ALL: &str = ".all";
-/// Holds what services stored without a project at the endpoint for agents in formats 8 and 9. The team finds it in every
+/// Holds what services store without a project at the endpoint for agents. The team finds it in every
 /// project, and no end user or other site does. The name is no path, so the rules and policies of `default` apply to it.
 #[doc(hidden)]
 pub const THIS_SITE: &str = ".this site";

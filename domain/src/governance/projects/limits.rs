@@ -6,7 +6,7 @@ use super::{Projects, Refusal};
 use crate::base::format::FormatVersion;
 use crate::base::scope::name_key;
 use crate::governance::members::Entries;
-use crate::governance::repositories::{ALL, check_entry, is_shared_name};
+use crate::governance::repositories::{check_entry, is_shared_name};
 
 /// From format 9.
 pub const PROJECTS_MAX: usize = 4_000;
@@ -75,12 +75,12 @@ impl Projects {
         for name in stored {
             in_use.insert(name_key(&name), name);
         }
-        let is_listable = |name: &String| is_shared_name(name) && name != ALL && check_entry(name).is_ok();
+        let is_listable = |name: &String| is_shared_name(name) && name != "*" && check_entry(name).is_ok();
         let names = Vec::from_iter(in_use.into_values().filter(is_listable));
         let mut listed = Self::default();
         listed.list.set_entries(&names);
         if listed.check_size(&Self::default(), format).is_err() {
-            return vec![ALL.to_owned()];
+            return vec!["*".to_owned()];
         }
         names
     }
@@ -107,5 +107,19 @@ impl Projects {
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_first_list_has_the_shared_projects_or_admits_all_if_they_are_too_many() {
+        let first = |stored| Projects::first_list(stored, &Entries::default(), FormatVersion::TENTH);
+        let stored = ["Shop", "", "*", ".all", "shop/users/ida"].map(str::to_owned);
+        assert_eq!(first(stored.to_vec()), ["Shop"]);
+        let many = (0..=PROJECTS_MAX).map(|number| format!("client-{number}"));
+        assert_eq!(first(many.collect()), ["*"]);
     }
 }
