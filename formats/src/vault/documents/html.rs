@@ -19,7 +19,7 @@ static ANY_TAG: LazyLock<Regex> = LazyLock::new(|| pattern(r"(?i)<(/?)([a-z][\w-
 const VOID_ELEMENTS: [&str; 6] = ["br", "hr", "img", "input", "link", "meta"];
 
 /// Leaves out the elements that their own attributes hide. One that is never closed hides the rest, as in a browser.
-pub(super) fn without_hidden(text: &str) -> String {
+pub(super) fn without_hidden(text: &str, warnings: &mut Vec<String>) -> String {
     if !HIDING_TAG.is_match(text) {
         return text.to_owned();
     }
@@ -38,12 +38,16 @@ pub(super) fn without_hidden(text: &str) -> String {
             continue;
         }
         kept.push_str(text.get(done..start).unwrap_or_default());
-        done = start + element_length(text.get(start..).unwrap_or_default(), &found[1]);
+        let Some(length) = element_length(text.get(start..).unwrap_or_default(), &found[1]) else {
+            warnings.push("a hidden element is never closed, so the rest of the page was left out".to_owned());
+            return kept;
+        };
+        done = start + length;
     }
     kept + text.get(done..).unwrap_or_default()
 }
 
-fn element_length(text: &str, name: &str) -> usize {
+fn element_length(text: &str, name: &str) -> Option<usize> {
     let is_void = VOID_ELEMENTS.iter().any(|void| void.eq_ignore_ascii_case(name));
     let mut depth = 0_usize;
     for tag in ANY_TAG
@@ -56,10 +60,10 @@ fn element_length(text: &str, name: &str) -> usize {
             depth += 1;
         }
         if depth == 0 {
-            return tag.get_match().end();
+            return Some(tag.get_match().end());
         }
     }
-    text.len()
+    None
 }
 
 static INVISIBLE: LazyLock<Regex> =
@@ -236,4 +240,21 @@ fn decode(entity: &str) -> String {
         _ => None,
     });
     text.unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::without_hidden;
+
+    #[test]
+    fn a_hidden_element_that_is_never_closed_takes_the_rest_with_a_warning() {
+        let mut warnings = Vec::new();
+        assert_eq!(
+            without_hidden("Tea <b hidden>x</b>is free.", &mut warnings),
+            "Tea is free."
+        );
+        assert!(warnings.is_empty());
+        assert_eq!(without_hidden("Tea <b hidden>x\n\nRest", &mut warnings), "Tea ");
+        assert_eq!(warnings.len(), 1);
+    }
 }

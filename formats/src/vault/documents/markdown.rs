@@ -58,7 +58,7 @@ enum Special {
 pub(super) fn read(text: &str, syntax: Syntax, outline: &mut Outline) {
     let is_mdx = syntax == Syntax::Mdx;
     let text = without_comments(text, syntax, &mut outline.warnings);
-    let text = html::without_hidden(&text);
+    let text = html::without_hidden(&text, &mut outline.warnings);
     let text = EMBEDDED.replace_all(&text, "$1");
     let mut done = 0;
     for (special, mut range) in specials(&text) {
