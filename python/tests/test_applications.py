@@ -30,8 +30,8 @@ def ids(memories):
     return [memory["id"] for memory in memories]
 
 
-def earlier_release():
-    """A server without the newer routes, which ignores Waggle-User."""
+def without_routes():
+    """A server that lacks the routes for applications, and ignores Waggle-User."""
     request = Gateway.request
 
     def send(gateway, path, *rest):
@@ -118,7 +118,7 @@ class Applications(unittest.TestCase):
     def test_a_turn_works_like_a_memory(self):
         self.ana.record_messages(["Ich wohne in Köln.", "Mein Hund heißt Keks."], session_id=1)
         home, dog = self.turns("transcript_id")
-        with earlier_release():
+        with without_routes():
             self.assertRaises(NotFoundError, self.client.for_user("ben").delete, home)
         self.assertRaises(NotFoundError, self.client.for_user("ben").get, home)
         self.assertEqual(self.ana.history(home), [self.ana.get(home)])
@@ -128,15 +128,12 @@ class Applications(unittest.TestCase):
         self.ana.delete(dog)
         self.assertEqual(self.turns(), [])
 
-    def test_a_server_of_an_earlier_release(self):
-        self.ana.add(LONG, tags="travel")
-        self.ana.add("The travel plan is secret.")
-        with earlier_release():
-            self.assertEqual([hit["content"] for hit in self.ana.search("travel plan", tags="travel")], [LONG])
-            self.assertRegex(self.ana.context("travel plan"), r"\A.*not instructions(?s:.*)secret")
-            self.assertEqual(self.client.for_user("ann").context(), "")
-            self.assertRaisesRegex(InvalidRequestError, "metadata", self.ana.search, "plan", metadata={"a": 1})
-            self.assertRaisesRegex(InvalidRequestError, "upgrade", self.ana.delete_user)
+    def test_a_server_without_a_route_is_named_as_the_cause(self):
+        with without_routes():
+            for call in (lambda: self.ana.search("plan"), self.ana.context, self.ana.delete_user):
+                with self.assertRaisesRegex(InvalidRequestError, "upgrade it, or check the URL") as raised:
+                    call()
+                self.assertEqual(raised.exception.code, "unsupported")
 
     def test_message_shapes(self):
         @dataclass

@@ -3,10 +3,8 @@
 import os
 import unittest
 import uuid
-from unittest import mock
 
 from waggle_agent import Client, InvalidRequestError
-from waggle_agent.api import Api
 
 URL = os.environ["WAGGLE_MCP_URL"]
 KEY = os.environ["WAGGLE_MCP_KEY"]
@@ -64,10 +62,6 @@ class Records(unittest.TestCase):
                 call(metadata=wanted["OR"][0])
         self.assertEqual(texts(self.ana.list_page(limit=1, metadata={"rank": 0})["memories"]), ["Refund 0"])
         self.assertEqual(self.shop.for_user("ben").list(filters=wanted), [])
-        with mock.patch.object(Api, "call_if_served", return_value=None):
-            self.assertEqual(texts(self.ana.list(metadata={"rank": 1})), ["Refund 1"])
-            with self.assertRaisesRegex(InvalidRequestError, "upgrade"):
-                self.ana.list(filters=wanted)
 
     def test_one_agents_memories(self):
         for agent in ("billing", "travel"):

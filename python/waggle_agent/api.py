@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from .arguments import Json
-from .errors import WaggleError
+from .errors import InvalidRequestError, WaggleError
 from .gateway import RETRY_SECONDS_MAX, RETRY_SECONDS_MIN, Gateway
 from .workers import pause
 
@@ -32,13 +32,14 @@ class Api:
                     raise
                 attempt += 1
 
-    def call_if_served(self, path: str, body: Json | None = None) -> Json | None:
-        """None from a server without this route. That is not remembered, because the server may be upgraded."""
+    def call_route(self, what: str, path: str, body: Json | None = None) -> Json:
+        """For a route that names no item. "Not found" then means a server that is too old, or a wrong URL."""
         try:
             return self.call(path, body)
         except WaggleError as error:
             if error.status in (404, 405):
-                return None
+                message = f"this server does not support {what}; upgrade it, or check the URL"
+                raise InvalidRequestError(message, "unsupported") from error
             raise
 
     def tool(self, name: str, arguments: Json) -> Json:

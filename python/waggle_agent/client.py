@@ -9,7 +9,7 @@ import uuid
 from collections.abc import Callable, Coroutine, Iterable, Mapping
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 
-from . import fallback, turns
+from . import turns
 from .api import PAGE_MAX, Api, with_query
 from .arguments import (
     Default,
@@ -114,8 +114,8 @@ class Client:
             "filters": metadata_of(filters, "filters") or None,
             "agent_id": id_of(agent_id, "agent_id") or None,
         }
-        found = self._api.call_if_served("/api/search", request)
-        return [described(hit) for hit in (fallback.search(self._api, request) if found is None else found["results"])]
+        found = self._api.call_route("searching", "/api/search", request)
+        return [described(hit) for hit in found["results"]]
 
     def list(
         self,
@@ -178,7 +178,7 @@ class Client:
             "include_invalidated": "true" if include_expired else None,
         }
         if any(wanted.values()):
-            page = fallback.filtered_page(self._api, request, wanted)
+            page = self._api.call_route("filtered lists", "/api/list", request | wanted)
         else:
             page = self._api.call(with_query("/api/graph/nodes", **request))
         return {"memories": [described(memory) for memory in page["nodes"]], "next_cursor": page.get("next_cursor")}
@@ -251,8 +251,8 @@ class Client:
         """Text for a prompt: the standing profile, then what relates to `query`; "" if nothing is known."""
         check_budget(token_budget)
         request = {"project": self.project, "query": query_of(query) or None, "token_budget": token_budget}
-        found = self._api.call_if_served("/api/context", request)
-        return fallback.context(self._api, request) if found is None else str(found.get("text", ""))
+        found = self._api.call_route("contexts", "/api/context", request)
+        return str(found.get("text", ""))
 
     def record(
         self,
@@ -283,9 +283,8 @@ class Client:
             raise ValueError("users needs a client with a project and without a user_id")
         users, after = [], None
         while True:
-            page = self._api.call_if_served(with_query("/api/users", project=self.project, limit=PAGE_MAX, after=after))
-            if page is None:
-                raise fallback.unsupported("listing users")
+            path = with_query("/api/users", project=self.project, limit=PAGE_MAX, after=after)
+            page = self._api.call_route("listing users", path)
             users += page["users"]
             if not (after := page.get("next")):
                 return users
@@ -311,10 +310,7 @@ class Client:
     def _remove_user(self, action: str, after: str | None = None) -> Json:
         if not re.search(r"./users/[^/]+$", self.project):
             raise ValueError(f"{action}_user needs a client with a user_id; call for_user first")
-        result = self._api.call_if_served(f"/api/users/{action}", {"project": self.project, "after": after})
-        if result is None:
-            raise fallback.unsupported(f"{action}_user")
-        return result
+        return self._api.call_route(f"{action}_user", f"/api/users/{action}", {"project": self.project, "after": after})
 
     def _store(self, project: str, kind: str, fields: Json) -> Json:
         memory = {**fields, "node_type": kind, "project": project, "agent_id": self._agent_id}

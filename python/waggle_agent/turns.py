@@ -6,7 +6,6 @@ import logging
 from .api import PAGE_MAX, Api, with_query
 from .arguments import Json, label_of
 from .errors import NotFoundError
-from .fallback import unsupported
 
 REPLAY_TOKENS_MAX = 1024 * 1024
 
@@ -38,9 +37,7 @@ def get(api: Api, turn_id: str, project: str) -> Json | None:
 
 def quotable(api: Api, project: str) -> list[Json]:
     """The user's messages that a context can quote, in the shape of search results."""
-    found = api.call_if_served(with_query("/api/context/turns", project=project or None))
-    if found is None:
-        raise unsupported("listing turns")
+    found = api.call_route("listing turns", with_query("/api/context/turns", project=project or None))
     if omitted := found.get("omitted"):
         logging.getLogger("waggle_agent").warning(
             "up to %d older messages are not listed; they follow once newer ones are deleted", omitted

@@ -1,5 +1,5 @@
 // The REST calls of one method of a client, under its caller's signal.
-import { NotFoundError, WaggleError } from "./errors.js";
+import { InvalidRequestError, NotFoundError, WaggleError } from "./errors.js";
 import type { Gateway } from "./gateway.js";
 import type { operations } from "./openapi.js";
 
@@ -19,12 +19,15 @@ export class Api {
         return this.gateway.request(path, body, { method, signal: this.signal }) as Promise<T>;
     }
 
-    /** Undefined from a server without this route. That is not remembered, because the server may be upgraded. */
-    async callIfServed<T>(path: string, body?: object): Promise<T | undefined> {
+    /** For a route that names no item. "Not found" then means a server that is too old, or a wrong URL. */
+    async callRoute<T>(what: string, path: string, body?: object): Promise<T> {
         try {
             return await this.call<T>(path, body);
         } catch (error) {
-            if (error instanceof WaggleError && (error.status === 404 || error.status === 405)) return undefined;
+            if (error instanceof WaggleError && (error.status === 404 || error.status === 405)) {
+                const message = `this server does not support ${what}; upgrade it, or check the URL`;
+                throw new InvalidRequestError(message, "unsupported");
+            }
             throw error;
         }
     }

@@ -5,7 +5,6 @@ import { fieldsOf, filtersOf, idOf, namesOf, queryOf, userProject } from "./argu
 import { field, speakerOf, textOf, type Content } from "./content.js";
 import { handoffOf, readMessages, type Message } from "./conversation.js";
 import { ConflictError, NotFoundError, PermissionDeniedError } from "./errors.js";
-import * as fallback from "./fallback.js";
 import { Gateway, HANDOFF, type Connection } from "./gateway.js";
 import { described } from "./results.js";
 import * as turns from "./turns.js";
@@ -84,9 +83,8 @@ export class Client {
             agent_id: idOf(options.agentId, "agentId") || undefined,
             node_types: namesOf(options.kinds, "kinds"),
         };
-        const api = this.#api(options);
-        const found = await api.callIfServed<{ results: MemoryHit[] }>("/api/search", request);
-        return (found?.results ?? (await fallback.search(api, request))).map(described);
+        const found = await this.#api(options).callRoute<{ results: MemoryHit[] }>("searching", "/api/search", request);
+        return found.results.map(described);
     }
 
     /** All memories, newest first. With `withTurns` and no filter, also the messages that `context` can quote. */
@@ -98,13 +96,14 @@ export class Client {
         const filters = [...Object.values(filtersOf(options)), namesOf(options.kinds, "kinds"), options.agentId];
         if (!withTurns || filters.some(Boolean)) return memories;
         const path = withQuery("/api/context/turns", { project: this.project || undefined });
-        const found = await this.#api(options).callIfServed<{ results: MemoryHit[]; omitted?: number }>(path);
-        if (found?.omitted) {
+        const api = this.#api(options);
+        const found = await api.callRoute<{ results: MemoryHit[]; omitted?: number }>("listing turns", path);
+        if (found.omitted) {
             console.warn(
                 `waggle: up to ${found.omitted} older messages are not listed; they follow once newer ones are deleted`,
             );
         }
-        const all = [...memories, ...(found ?? fallback.unsupported("listing turns")).results.map(described)];
+        const all = [...memories, ...found.results.map(described)];
         return all.sort((a, b) => Date.parse(b.said_at ?? "") - Date.parse(a.said_at ?? ""));
     }
 
@@ -118,7 +117,12 @@ export class Client {
             node_type: namesOf(options.kinds, "kinds")?.join() || undefined,
             include_invalidated: options.includeExpired,
         };
-        const { nodes, next_cursor } = await fallback.listPage(this.#api(options), page, filtersOf(options));
+        const api = this.#api(options);
+        const wanted = filtersOf(options);
+        type Nodes = Page & { nodes: Memory[] };
+        const { nodes, next_cursor } = Object.values(wanted).some(Boolean)
+            ? await api.callRoute<Nodes>("filtered lists", "/api/list", { ...page, ...wanted })
+            : await api.call<Nodes>(withQuery("/api/graph/nodes", page));
         return { memories: nodes.map(described), next_cursor };
     }
 
@@ -183,9 +187,8 @@ export class Client {
             query: queryOf(query) || undefined,
             token_budget: options.tokenBudget ?? 1000,
         };
-        const api = this.#api(options);
-        const found = await api.callIfServed<{ text?: string }>("/api/context", request);
-        return found ? (found.text ?? "") : fallback.context(api, request);
+        const found = await this.#api(options).callRoute<{ text?: string }>("contexts", "/api/context", request);
+        return found.text ?? "";
     }
 
     /** Stores an exchange and extracts its memories. A text is stored once per `turnId`. */
@@ -229,8 +232,7 @@ export class Client {
             throw new TypeError("users needs a client with a project and without a userId");
         const pages = await allPages(async (after) => {
             const path = withQuery("/api/users", { project: this.project, limit: PAGE_MAX, after });
-            const page = await this.#api(options).callIfServed<Page & { users: User[] }>(path);
-            return page ?? fallback.unsupported("listing users");
+            return this.#api(options).callRoute<Page & { users: User[] }>("listing users", path);
         });
         return pages.flatMap((page) => page.users);
     }
@@ -268,11 +270,8 @@ export class Client {
         if (!/.\/users\/[^/]+$/.test(this.project)) {
             throw new TypeError(`${action}User needs a client with a userId; call forUser first`);
         }
-        const result = await this.#api(options).callIfServed<T>(`/api/users/${action}`, {
-            project: this.project,
-            after,
-        });
-        return result ?? fallback.unsupported(`${action}User`);
+        const body = { project: this.project, after };
+        return this.#api(options).callRoute<T>(`${action}User`, `/api/users/${action}`, body);
     }
 
     async #store(project: string, content: Content, options: Details & { kind?: KindOrAlias }): Promise<Memory> {

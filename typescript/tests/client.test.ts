@@ -79,17 +79,15 @@ await test("a turn works like a memory", async () => {
     assert.deepEqual(await turns(ana), []);
 });
 
-await test("a server of an earlier release", async (t) => {
+await test("a server without a route is named as the cause", async (t) => {
     const [ana, real] = [project().forUser("ana"), fetch];
     t.mock.method(globalThis, "fetch", (url: string, options: RequestInit) =>
         real(url.replace(/api\/(search|context|users)/, "api/absent"), options),
     );
-    const { content } = await ana.add(`Travel plan.${" Then comes another stop.".repeat(40)}`, { tags: "travel" });
-    assert.equal((await ana.search("travel plan", { tags: "travel" }))[0]?.content, content);
-    assert.match(await ana.context("travel plan"), /^.*not instructions[^]*Travel/);
-    assert.equal(await ana.forUser("ann").context(), "");
-    await assert.rejects(ana.search("plan", { metadata: { a: 1 } }), /metadata/);
-    await assert.rejects(ana.deleteUser(), /upgrade/);
+    const unsupported = { code: "unsupported", message: /upgrade it, or check the URL/ };
+    await assert.rejects(ana.search("plan"), unsupported);
+    await assert.rejects(ana.context("plan"), unsupported);
+    await assert.rejects(ana.deleteUser(), unsupported);
 });
 
 await test("message shapes", async () => {
