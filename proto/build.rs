@@ -37,48 +37,6 @@ fn main() -> io::Result<()> {
                 "#[serde(deny_unknown_fields)]",
             );
         }
-        // prost stops deriving these once a message contains a list of messages. The first five were released with them.
-        for message in [
-            "DeleteMemoryReply",
-            "EmbedRequest",
-            "Federation.Invitation",
-            "Site.Invited",
-            "TimelineItem",
-            "Memory",
-            "Site.Offer",
-            "Site.Shared",
-            "Site.Terms",
-            "Sharing",
-        ] {
-            // With a leading dot, the path would also match nested messages, which may have them already.
-            builder = builder.message_attribute(format!("waggle.wire.v1.{message}"), "#[derive(Eq, Hash)]");
-        }
-        for message in [
-            "DocumentSource",
-            "EditedProjects",
-            "ProjectEdits",
-            "Federation.Decisions",
-            "EmbedRequest.Passages",
-            "Federation.Erased",
-            "Federation.Obstacle",
-            "Forgotten",
-            "SectionDeparture",
-            "ImportPagesReply",
-            "ImportPagesRequest",
-            "ListSourcesReply",
-            "ListSourcesRequest",
-            "Membership",
-            "MembersChange",
-            "ProjectEntry",
-            "RemovePagesReply",
-            "RemovePagesRequest",
-            "Site.Project",
-            "ErasedDocument",
-            "Site.SetTransit",
-            "Writer",
-        ] {
-            builder = builder.type_attribute(format!(".waggle.wire.v1.{message}"), "#[doc(hidden)]");
-        }
         builder
             .btree_map(".waggle.wire.v1.Federation.AuthorNames")
             .btree_map(".waggle.wire.v1.NodeFindings")
@@ -98,14 +56,5 @@ fn main() -> io::Result<()> {
             .emit_rerun_if_changed(false)
             .compile_fds(descriptors)?;
     }
-    hide_service("document_service")
-}
-
-/// The generator can give an attribute only to the modules of all services in a package.
-fn hide_service(name: &str) -> io::Result<()> {
-    let folder = std::env::var("OUT_DIR").map_err(io::Error::other)?;
-    let file = PathBuf::from(folder).join("waggle.wire.v1.rs");
-    let module = format!("pub mod {name}_");
-    let code = std::fs::read_to_string(&file)?;
-    std::fs::write(file, code.replace(&module, &format!("#[doc(hidden)]\n{module}")))
+    Ok(())
 }

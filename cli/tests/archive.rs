@@ -207,7 +207,7 @@ fn a_restart_continues_the_log_and_a_trial_copy_changes_no_restore() -> Result<(
     assert!(new.ready["setup_link"].is_null(), "the team has its administrators");
     let people = new.operator("person list --tenant-id team")?;
     assert_eq!(people["people"].as_array().map(Vec::len), Some(3), "{people}");
-    let team = new.operator("repository list --tenant-id team")?;
+    let team = new.operator("project list --tenant-id team")?;
     assert_eq!(team["administrators"].as_array().map(Vec::len), Some(2), "{team}");
 
     let (own, lines) = (&restored["cluster_id"], machine.list("lines")?);

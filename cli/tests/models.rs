@@ -199,7 +199,7 @@ fn a_pulled_model_is_used_and_a_bad_one_is_named() {
     refused("test/absent", "no config.json");
     let weights = std::fs::read(source.join("model.safetensors")).expect("read");
     std::fs::write(source.join("model.safetensors"), &weights[..weights.len() / 2]).expect("write");
-    refused(source.to_str().expect("UTF-8"), "extends past the end of the file");
+    refused(source.to_str().expect("UTF-8"), "its size is not what its header says");
     assert!(std::fs::read(&installed).is_ok_and(|kept| kept == packed));
 
     std::fs::write(&installed, &packed[..packed.len() / 2]).expect("write");

@@ -34,7 +34,7 @@ fn setup_and_init_connect_clients_and_waggle_mcp_serves_them() {
     assert!(output.status.success() && stderr(&output).contains("--db is ignored"));
     assert!(fs::read_to_string(&rules).expect("read").contains("query_graph"));
 
-    for arguments in ["", "serve --transport stdio --quiet"] {
+    for arguments in ["", "serve --transport stdio"] {
         let mut command = waggle(home);
         command.arg0("bin/waggle-mcp").args(arguments.split_whitespace());
         command.stdin(Stdio::piped()).stdout(Stdio::piped());

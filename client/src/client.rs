@@ -121,14 +121,11 @@ impl Client {
         })
     }
 
-    /// Like [`Self::exchange`], for a hand-off. A gateway of release 0.1 stores episodes as an ordinary transcript.
+    /// Like [`Self::exchange`], for a hand-off.
     pub(crate) fn hand_off(&self, path: &str, body: &Value, episodes: bool) -> Result<(u16, Value)> {
         if episodes {
             let mark = if path.contains('?') { '&' } else { '?' };
-            let (status, response) = self.exchange(&format!("{path}{mark}episodes=true"), body)?;
-            if !matches!(status, 400 | 422) || response["field"] != "episodes" {
-                return Ok((status, response));
-            }
+            return self.exchange(&format!("{path}{mark}episodes=true"), body);
         }
         self.exchange(path, body)
     }

@@ -15,22 +15,13 @@ pub const SERVER_COMMANDS: &str = "abhi approval audit backup cert cluster compl
 
 /// The commands of a tenant's administrator.
 #[derive(clap::Subcommand)]
-#[non_exhaustive]
 pub enum TeamCommand {
     /// List, invite, promote and remove people.
     #[command(subcommand)]
     Person(person::Verb),
     /// Choose the projects that a team shares, and who reads each.
-    #[doc(hidden)]
     #[command(subcommand)]
     Project(project::Verb),
-    /// The earlier name of `project`. A pipe gets the table that release 0.5.0 printed.
-    #[doc(hidden)]
-    #[command(subcommand, name = "repository", hide = true)]
-    ProjectAsRepository(project::Verb),
-    /// The subcommands of `project` that it had under its earlier name.
-    #[command(skip)]
-    Repository(repository::Verb),
     /// Erase a memory, conversation, person or pattern from every disk.
     Erase(erase::Args),
     /// Review the notes that an application's end users can read.
@@ -40,7 +31,6 @@ pub enum TeamCommand {
     #[command(subcommand)]
     Key(key::Verb),
     /// List and remove the sources of a project's documents.
-    #[doc(hidden)]
     #[command(subcommand)]
     Source(source::Verb),
 }
@@ -50,8 +40,6 @@ impl TeamCommand {
         let outcome = match self {
             Self::Person(verb) => person::run(&verb),
             Self::Project(verb) => project::run(&verb),
-            Self::ProjectAsRepository(verb) => project::run_as_repository(&verb),
-            Self::Repository(verb) => repository::run(&verb),
             Self::Erase(args) => erase::run(&args),
             Self::Audience(verb) => audience::run(&verb),
             Self::Key(verb) => key::run(verb),

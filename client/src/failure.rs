@@ -64,11 +64,6 @@ impl Failure {
         self
     }
 
-    /// Whether a gateway refused this argument, as one of an earlier release does with an argument that it does not know.
-    pub fn is_about(&self, field: &str) -> bool {
-        self.code.as_deref() == Some("validation_failed") && self.field.as_deref() == Some(field)
-    }
-
     /// Any error as a failure; one of ours keeps its exit code, also under a context.
     pub fn from_error(error: &anyhow::Error) -> Self {
         if let Some(failure) = error.downcast_ref::<Self>() {

@@ -7,7 +7,6 @@ pub mod command;
 pub mod commands;
 pub mod connect;
 pub mod context;
-#[doc(hidden)]
 pub mod converter;
 pub mod failure;
 pub mod oauth;

@@ -38,7 +38,6 @@ impl OutputArgs {
 }
 
 /// For commands that tell a person at a terminal what happened, and give a pipe the record.
-#[doc(hidden)]
 #[derive(clap::Args, Clone, Copy, Debug, Default)]
 pub struct Detail {
     /// At a terminal, print the record that a pipe gets, instead of a summary.
@@ -47,7 +46,7 @@ pub struct Detail {
 }
 
 impl Detail {
-    pub fn is_summary(self) -> bool {
+    pub(crate) fn is_summary(self) -> bool {
         !self.verbose && io::stdout().is_terminal()
     }
 }
@@ -69,7 +68,6 @@ impl JsonArgs {
         print(&format!("{data:#}\n"))
     }
 
-    #[doc(hidden)]
     pub fn show_or_tell(&self, detail: Detail, data: &Value, summary: &str) -> anyhow::Result<()> {
         if detail.is_summary() && !self.json && self.output.is_none() {
             return print(summary);

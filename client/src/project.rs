@@ -13,16 +13,14 @@ use waggle_config::limits::SCOPE_PART_BYTES_MAX;
 use waggle_domain::base::encoding::{LineEndings, decode};
 use waggle_domain::base::owner::is_end_user;
 
-use remotes::Remotes;
-
 const SETTINGS_FILE: &str = ".waggle.toml";
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Project {
     pub(crate) name: String,
-    /// The folder's name, under which hooks of format 2 and earlier recorded, if it is another.
-    pub(crate) former_name: Option<String>,
+    /// The name of its folder, which an agent may mistake for the project's. `None` if the repository is out of reach.
+    pub(crate) folder: Option<String>,
     /// Neither a remote nor a setting names a project. `name` is then a folder's, and is shared only without personal memory.
     #[serde(default)]
     pub(crate) is_personal: bool,
@@ -63,13 +61,13 @@ impl Project {
                 .filter(|_| root.is_none_or(|root| folder.starts_with(root))));
         }
         let folder = folder_name(root.unwrap_or(dir));
-        let named = named.or_else(|| Some(unreserved(Remotes::read(common.as_ref()?)?.project)));
+        let named = named.or_else(|| Some(unreserved(remotes::read_project(common.as_ref()?)?)));
         let (is_personal, is_work_tree) = (named.is_none(), root.is_some());
         if let Some(link) = root.and_then(broken_link).filter(|_| is_personal) {
             // Containers mount every worktree at the same path.
             return Ok(Some(Self {
                 name: bounded(&format!("{folder}-{}", hex::encode(&Sha256::digest(link)[..4]))),
-                former_name: None,
+                folder: None,
                 is_personal,
                 is_work_tree,
             }));
@@ -77,19 +75,14 @@ impl Project {
         let name = named
             .or_else(|| common.as_deref().map(repository_name))
             .unwrap_or_else(|| folder.clone());
-        // In a linked worktree, the former name with most of the memories is that of the main one.
-        let former = common
+        // In a linked worktree, the folder that people know is the main one.
+        let main = common
             .as_deref()
             .filter(|common| common.ends_with(".git"))
             .map(repository_name);
-        let former = former.filter(|former| *former != name).unwrap_or(folder);
-        let former_name = match is_personal && is_work_tree {
-            // Before release 0.4, it was shared under this name.
-            true => Some(name.clone()),
-            false => Some(former).filter(|former| former.to_lowercase() != name.to_lowercase() && !former.is_empty()),
-        };
+        let folder = main.filter(|main| *main != name).unwrap_or(folder);
         Ok(Some(Self {
-            former_name: former_name.map(|name| bounded(&name)),
+            folder: Some(bounded(&folder)),
             name: bounded(&name),
             is_personal,
             is_work_tree,
@@ -109,7 +102,7 @@ impl Project {
 
     /// The project of a repository with only this remote.
     pub(crate) fn name_of_remote(url: &str) -> Option<String> {
-        Some(bounded(&unreserved(Remotes::of_url(url)?.project)))
+        Some(bounded(&unreserved(remotes::project_of_url(url)?)))
     }
 }
 
@@ -185,12 +178,6 @@ pub(crate) fn branch(root: &Path) -> Option<String> {
     let head = read(&git_dir(root).join("HEAD")).ok()?;
     // A repository that keeps its references in a reftable has this placeholder.
     Some(head.trim().strip_prefix("ref: refs/heads/")?.to_owned()).filter(|name| name != ".invalid")
-}
-
-/// The project that release 0.1 derived from a work tree's remotes, if it is another than today's.
-pub(crate) fn earlier_project(root: &Path) -> Option<String> {
-    let remotes = Remotes::read(&common_dir(root))?;
-    (remotes.earlier != remotes.project).then_some(remotes.earlier)
 }
 
 fn follow(base: &Path, file: &str, prefix: &str) -> Option<PathBuf> {

@@ -168,7 +168,6 @@ pub(crate) struct AgentContext {
     pub(crate) lines_omitted: usize,
     pub(crate) sections: Vec<String>,
     pub(crate) readers: String,
-    pub(crate) records_recalled: bool,
     pub(crate) warnings: Vec<String>,
 }
 

@@ -93,7 +93,7 @@ fn a_sign_in_that_has_ended_is_not_called_a_wrong_key() -> Result<()> {
     let mut file = tempfile::NamedTempFile::new()?;
     let sign_in = json!({
         "gateway": url, "user": "", "resource": url, "client_id": "waggle", "token_endpoint": url,
-        "access_token": "not-a-real-token", "renew_at": i64::MAX,
+        "access_token": "not-a-real-token", "renew_at": i64::MAX, "expires_at": i64::MAX, "scope": "",
     });
     write!(file, "{sign_in}")?;
     let path = file.path().display().to_string();

@@ -54,7 +54,7 @@ impl Laptop {
         server.spawn(async move { axum::serve(listener, router).await.expect("the mock") });
         let saved = json!({
             "gateway": url, "user": "ana", "resource": "", "client_id": "waggle", "token_endpoint": format!("{url}{endpoint}"),
-            "access_token": token, "refresh_token": "first", "renew_at": renew_at, "expires_at": expires_at,
+            "access_token": token, "refresh_token": "first", "renew_at": renew_at, "expires_at": expires_at, "scope": "",
             "is_repeatable": endpoint == "/oauth/token",
         });
         let laptop = Self {

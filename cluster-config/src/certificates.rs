@@ -24,7 +24,6 @@ mod renew;
 
 pub use expiry::{HttpsStatus, expiries};
 pub use load::load;
-#[doc(hidden)]
 pub use make::is_from_seed;
 pub use make::{create, create_ca, create_from_seed};
 pub use renew::{ensure, renew};
@@ -163,7 +162,7 @@ pub enum Life {
 }
 
 /// Milliseconds.
-pub const ENDING_WITHIN: i64 = 30 * Millis::DAY;
+pub(crate) const ENDING_WITHIN: i64 = 30 * Millis::DAY;
 
 impl Life {
     pub const fn word(self) -> &'static str {
@@ -198,7 +197,6 @@ pub fn files(dir: &Path, subject: Subject) -> TlsFiles {
 }
 
 /// The only TLS provider of this program.
-#[doc(hidden)]
 #[expect(
     deprecated,
     reason = "ring has no post-quantum key exchange, but QUIC and tokens use it too"
@@ -288,7 +286,7 @@ pub fn list(dir: &Path) -> Result<Vec<Described>, CertificateError> {
 }
 
 fn read(path: &Path) -> Result<String, CertificateError> {
-    fs::read_to_string(path).map_err(|source| CertificateError::Unreadable {
+    identity::read_text(path).map_err(|source| CertificateError::Unreadable {
         path: path.to_owned(),
         source,
     })

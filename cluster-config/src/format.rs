@@ -4,7 +4,7 @@ use waggle_domain::base::format::{FormatRange, FormatVersion};
 
 /// What this process supports: that of its release.
 ///
-/// Until there is a second format, tests of the gate need a process that claims one. Builds with debug assertions, and no
+/// Tests of an upgrade need a process that claims another release. Builds with debug assertions, and no
 /// others, take the highest version from `WAGGLE_TEST_FORMAT_MAX`.
 pub fn supported() -> FormatRange {
     let release = FormatRange::SUPPORTED;

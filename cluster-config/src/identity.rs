@@ -35,7 +35,6 @@ impl DataDir {
     }
 
     /// Has the admin listener's URL at the last start of `waggle standalone` or `waggle dev`.
-    #[doc(hidden)]
     pub fn admin_url(&self) -> PathBuf {
         self.root.join("identity/admin-url")
     }

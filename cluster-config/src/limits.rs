@@ -1,7 +1,7 @@
 //! Every bound of the system (I-40): a value that something may not exceed, with its unit, and what it costs to allow
 //! it. A bound that an operator may change has a key in [`crate::keys`], whose default is the value here.
 //!
-//! A limit that apply or extraction enforces is defined in `waggle_memory` and only listed here. Code that enforces any
+//! A limit that apply or extraction enforces is defined in `waggle_domain` and only listed here. Code that enforces any
 //! other limit imports it from this module.
 
 use std::time::Duration;
@@ -214,15 +214,11 @@ bounds! {
     Millis DRAIN_TIME_MAX = Duration::from_secs(20), costs "that much delay at shutdown";
 }
 
-// Nothing enforces these three, so they are not in the reference. They remain for code that imports them.
-#[doc(hidden)]
+/// The turns of one call that stores them verbatim.
 pub const TRANSCRIPT_BATCH_BYTES_MAX: usize = 8 * MIB;
-#[doc(hidden)]
-pub const APPEND_BYTES_MAX: usize = 4 * MIB;
-#[doc(hidden)]
+/// The events of one page of the audit log.
 pub const AUDIT_PAGE_MAX: usize = 1_000;
 /// The user's words that an agent quotes in `request`.
-#[doc(hidden)]
 pub const QUOTE_BYTES_MAX: usize = 4_096;
 
 /// Bounds that an operator may change, proven to fit together. Part of [`crate::GatewayConfig`].

@@ -41,16 +41,6 @@ pub struct Problem {
 }
 
 impl Problem {
-    /// Codes of this family.
-    pub const CODES: &'static [&'static str] = &[
-        "config_unreadable",
-        "config_syntax",
-        "config_unknown_key",
-        "config_bad_value",
-        "config_missing",
-        "config_conflict",
-    ];
-
     pub fn new(code: &'static str, what: impl Into<String>) -> Self {
         Self {
             code,

@@ -3,7 +3,7 @@
 use parking_lot::{Condvar, Mutex};
 
 /// The size of the budget.
-pub const BUDGET_BYTES: usize = 128 << 20;
+pub(crate) const BUDGET_BYTES: usize = 128 << 20;
 
 static RESERVED: Mutex<usize> = Mutex::new(0);
 static RELEASED: Condvar = Condvar::new();

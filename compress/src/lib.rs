@@ -7,7 +7,7 @@ mod tests;
 use std::cell::RefCell;
 use std::io::{self, BufRead, Read};
 
-pub use budget::{BUDGET_BYTES, Reservation};
+pub use budget::Reservation;
 use zstd::zstd_safe;
 
 /// The largest zstd window, as a power of two: 8 MiB.

@@ -2,6 +2,7 @@ use std::io::Write;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::*;
+use crate::budget::BUDGET_BYTES;
 
 fn read(frame: &[u8], output_bytes: u64) -> Result<Vec<u8>, Error> {
     decompress(

@@ -3,8 +3,6 @@
 //! An office file is repaired and then parsed by anydoc. Every kind ends in anydoc's model, for which there is one writer.
 //! Only the two programs link this crate, and they run it in a child process.
 
-#![doc(hidden)]
-
 mod captions;
 mod html;
 mod package;

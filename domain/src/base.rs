@@ -6,7 +6,6 @@ pub mod handle;
 pub mod id;
 pub mod kind;
 pub mod owner;
-#[doc(hidden)]
 pub mod removal_flag;
 pub mod scope;
 pub mod statement;

@@ -15,12 +15,10 @@ mod value;
 
 pub use check::Refusal;
 pub use key::{FederationKey, RecordKey};
-#[doc(hidden)]
 pub use moves::Move;
 pub use peer::{Capabilities, Coverage, PeerView, Pulled, Reach, Rules, Terms};
 pub use record::{Record, Revision, RevisionId};
 pub use rows::{Checkpoint, PeerState, Quarantined};
-#[doc(hidden)]
 pub use share::OfficeRole;
 pub(crate) use share::Readership;
 pub use share::{Share, Sharing};
@@ -33,7 +31,7 @@ use crate::graph::memory::VectorDraft;
 /// Maximum number of records in one batch.
 pub const BATCH_RECORDS_MAX: usize = 1_000;
 /// Maximum number of quarantined records per tenant and peer. At the limit, the feed stops.
-pub const QUARANTINE_MAX: u32 = 10_000;
+pub(crate) const QUARANTINE_MAX: u32 = 10_000;
 
 /// A federation command for one tenant.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -86,7 +84,6 @@ pub enum Action {
 }
 
 /// How the refusal of a batch starts, if the quarantine has no room.
-#[doc(hidden)]
 pub const QUARANTINE_FULL: &str = "the quarantine is full";
 
 /// Records from a peer.

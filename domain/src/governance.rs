@@ -3,11 +3,9 @@
 pub mod approval;
 pub mod audit;
 pub mod erasure;
-#[doc(hidden)]
 pub mod members;
 pub mod permissions;
 pub mod policy;
-#[doc(hidden)]
 pub mod projects;
 pub mod quota;
 pub mod redaction;

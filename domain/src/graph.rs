@@ -5,14 +5,12 @@ pub mod change;
 pub mod chronology;
 pub mod deleted_source;
 pub mod episode;
-#[doc(hidden)]
 pub mod hidden;
 pub mod link;
 pub mod memory;
 pub mod metadata;
 pub mod record;
 pub mod removal;
-#[doc(hidden)]
 pub mod section;
 pub mod speaker;
 pub mod transcript;

@@ -3,7 +3,7 @@
 //! Pure: no IO, no async, no clock, no randomness, no serde. Time, ids, vectors and extracted drafts are arguments, so
 //! the same entries give the same state on every replica.
 //!
-//! Each module imports only those that are declared before it, and `legacy` counts as a part of `query`. A tidy test enforces that.
+//! Each module imports only those that are declared before it. A tidy test enforces that.
 
 pub mod base;
 
@@ -20,5 +20,3 @@ pub mod state;
 pub mod query;
 
 pub mod apply;
-
-mod legacy;

@@ -13,7 +13,6 @@ pub mod line;
 pub mod ownership;
 pub mod people;
 mod project_names;
-#[doc(hidden)]
 pub mod sections;
 pub mod tenant_restore;
 pub mod trash;

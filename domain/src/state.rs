@@ -5,7 +5,6 @@ pub mod clear;
 pub mod command;
 pub mod curation;
 pub mod federation_rows;
-#[doc(hidden)]
 pub mod forget;
 pub mod guards;
 pub mod handoff;
@@ -15,6 +14,5 @@ pub mod moving;
 pub mod outcome;
 pub mod recovery;
 pub(crate) mod retries;
-#[doc(hidden)]
 pub mod sections;
 pub mod tables;

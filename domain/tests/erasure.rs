@@ -3,6 +3,7 @@
 mod dismissal;
 mod restore;
 
+use crate::selector::Selector;
 use waggle_domain::apply::apply;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{EvidenceId, Item, LinkId, MemoryId, PairId, Principal, TenantId, TurnId};
@@ -14,7 +15,7 @@ use waggle_domain::governance::erasure::{Erasure, Step, Target};
 use waggle_domain::graph::memory::VectorDraft;
 use waggle_domain::graph::transcript::storage::{Body, ChangeTurns, TurnChange};
 use waggle_domain::query::erasure::expiry::{self, Plan};
-use waggle_domain::query::erasure::select::{Cursor, Selector};
+use waggle_domain::query::erasure::select::Cursor;
 use waggle_domain::query::invariant;
 use waggle_domain::state::command::{
     Command, Entry, NewEvidence, NewMemory, NewSpan, NewTurn, NoteUse, Remember, StoreLink,
@@ -285,6 +286,7 @@ fn a_memory_that_only_quotes_the_selection_stays_without_that_evidence() {
         },
     ] {
         let mut shard = Shard::new();
+        shard.run(Command::ActivateFormat(FormatVersion::SERVED_MIN));
         shard.say(1, "first", "apple", "apple");
         shard.author = author.clone();
         shard.say(2, "second", "apple", "apple, password hunter2");

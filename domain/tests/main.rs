@@ -6,3 +6,4 @@ mod history;
 mod import;
 mod moves;
 mod random_commands;
+mod selector;

@@ -33,7 +33,7 @@ pub use writer::{Encryption, Info, Summary, Writer};
 pub use crate::waggle::{Changes, Importer, Loss};
 
 /// The version that is written.
-pub const SCHEMA_VERSION: &str = "2.0.0";
+pub(crate) const SCHEMA_VERSION: &str = "2.0.0";
 /// What a file begins with.
 pub const MAGIC: [u8; 4] = *b"WGL\x01";
 

@@ -94,7 +94,6 @@ impl Graph {
     }
 
     /// Adds the graph of another project.
-    #[doc(hidden)]
     pub fn join(&mut self, other: Self) -> Result<(), TooManyRecords> {
         self.memories.extend(other.memories);
         self.links.extend(other.links);
@@ -176,7 +175,7 @@ impl Graph {
     }
 
     /// What a merged id stands for now.
-    pub fn merged_into(&self, id: MemoryId) -> Option<MemoryId> {
+    pub(crate) fn merged_into(&self, id: MemoryId) -> Option<MemoryId> {
         self.redirects.get(&id).copied()
     }
 }

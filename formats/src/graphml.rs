@@ -14,7 +14,6 @@ use waggle_domain::graph::record::Record;
 use crate::check::name;
 use crate::counts::Counts;
 use crate::error::WriteError;
-use crate::json::hex;
 use crate::limits::FILE_BYTES_MAX;
 use crate::order::{Misplaced, Order};
 
@@ -106,7 +105,7 @@ impl<W: Write> Writer<W> {
         let digest: [u8; 32] = self.hasher.finalize().into();
         Ok(Summary {
             counts: self.order.counts,
-            content_hash: format!("sha256:{}", hex(&digest)),
+            content_hash: format!("sha256:{}", hex::encode(&digest)),
             bytes: self.bytes,
         })
     }

@@ -17,8 +17,6 @@ mod document;
 
 pub use document::{Malformed, read_document};
 
-/// The fields of a scope, as they stand at the top of a transcript.
-pub const SCOPE_FIELDS: [&str; 3] = ["project", "agent_id", "session_id"];
 const SCOPE_PART_BYTES_MAX: usize = waggle_domain::base::scope::Scope::FIELD_BYTES_MAX;
 /// The fields of a message.
 const MESSAGE_FIELDS: [&str; 4] = ["role", "content", "timestamp", "message_id"];

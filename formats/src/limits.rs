@@ -48,10 +48,10 @@ pub const RATIO_MAX: u64 = 200;
 /// A manifest. Costs three times that many bytes.
 pub const MANIFEST_BYTES_MAX: usize = 16 * MIB;
 /// An encrypted member, which is made and read as one piece. Costs three times that many bytes.
-pub const ENCRYPTED_BYTES_MAX: usize = 256 * MIB;
+pub(crate) const ENCRYPTED_BYTES_MAX: usize = 256 * MIB;
 /// Session records of a container, which are kept until their place in the file. Costs that many bytes.
-pub const WINDOWS_BYTES_MAX: usize = 64 * MIB;
+pub(crate) const WINDOWS_BYTES_MAX: usize = 64 * MIB;
 /// Records of a container that is compared or merged. Costs about 2 KiB each.
-pub const COMPARED_RECORDS_MAX: usize = 200_000;
+pub(crate) const COMPARED_RECORDS_MAX: usize = 200_000;
 /// Bytes of a container that is compared or merged, unpacked. Costs twice that many bytes.
 pub const COMPARED_BYTES_MAX: usize = 512 * MIB;

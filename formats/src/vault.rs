@@ -13,7 +13,6 @@ mod base;
 mod body;
 mod changes;
 mod document;
-#[doc(hidden)]
 pub mod documents;
 mod fields;
 mod freeform;
@@ -32,10 +31,10 @@ mod write;
 mod yaml;
 
 pub use archive::{ArchiveError, ArchiveLimits, Packer, belongs, is_zip_of_notes, read_json, read_zip, write_zip};
-pub use document::{SECTION_BYTES_MAX, document_path, original_path};
+pub(crate) use document::original_path;
+pub use document::{SECTION_BYTES_MAX, document_path};
 pub use freeform::NoteOptions;
 pub use import::Importer;
-#[doc(hidden)]
 pub use import::Reach;
 pub use parts::{RULES_FOR, is_rule_file};
 pub use plan::{

@@ -13,9 +13,15 @@ const ANSWER: &str = "They need a gauge.";
 fn read(records: &[Value]) -> Vec<String> {
     let mut log = Cursor::new(records.iter().map(|record| format!("{record}\n")).collect::<String>());
     let (detected, mut out) = (detect(&mut log).unwrap().unwrap(), Vec::new());
-    for conversation in convert_episodes(&mut log, detected, Millis(2_000_000_000_000), &mut out)
-        .unwrap()
-        .0
+    for conversation in convert_episodes(
+        &mut log,
+        detected,
+        Millis(2_000_000_000_000),
+        &mut out,
+        Default::default(),
+    )
+    .unwrap()
+    .0
     {
         assert!(CODING_CLIENTS.contains(&conversation.agent_id.as_str()) && !conversation.session_id.is_empty());
     }

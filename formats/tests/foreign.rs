@@ -198,7 +198,7 @@ fn memories(text: &str) -> (Vec<String>, Vec<String>, Value) {
     let mut input = Cursor::new(text);
     let detected = foreign::detect(&mut input).unwrap().unwrap();
     let mut backup: Vec<u8> = Vec::new();
-    let skipped = foreign::convert_memories(&mut input, detected, &importer(), &mut backup).unwrap();
+    let skipped = foreign::convert_memories(&mut input, detected, &importer(), None, &mut backup).unwrap();
     let (mut contents, mut links, mut report) = (Vec::new(), Vec::new(), json!({}));
     skipped.report(&mut report);
     let sink = |record: Record| {

@@ -26,7 +26,7 @@ pub(crate) fn read_all(bytes: &[u8]) -> usize {
                 format if format.is_conversation() => {
                     foreign::convert_conversations(input, detected, importer.at, &mut sink()).is_ok()
                 }
-                _ => foreign::convert_memories(input, detected, &importer, &mut sink()).is_ok(),
+                _ => foreign::convert_memories(input, detected, &importer, None, &mut sink()).is_ok(),
             }
         });
     let (tenant, graph): (TenantId, _) = ("acme".parse().expect("a tenant id"), Graph::default());

@@ -22,11 +22,10 @@ use tokio_util::sync::CancellationToken;
 use waggle_config::checked::access::OidcConfig;
 use waggle_config::limits::KEYS_CACHED_MAX;
 use waggle_config::runtime::clock::Clock;
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::KeyScopes;
+use waggle_domain::cluster::placement::upgrade;
 use waggle_domain::governance::permissions::Permissions;
-use waggle_domain::state::min_format::upgrade_required;
 pub(crate) use waggle_formats::handoff::names_tenant;
 use waggle_proto::wire;
 
@@ -225,6 +224,7 @@ impl Auth {
             .key
             .ok_or_else(|| refused("the key behind this sign-in is gone; sign in again"))?;
         let mut caller = self.holder(info, fetched).map_err(|(fault, _)| fault)?;
+        self.require_served(&caller).await?;
         caller.identity.has_secret = row.secret_hash != waggle_domain::cluster::meta::ApiKey::NO_SECRET;
         Ok(caller)
     }
@@ -242,9 +242,9 @@ impl Auth {
             );
             return Err(TokenError::Forbidden("no_tenant", what).into_refusal());
         }
-        if caller.permissions.is_some() || !caller.grants.is_empty() {
-            self.require_format_2().await.map_err(|fault| (fault, "unavailable"))?;
-        }
+        self.require_served(&caller)
+            .await
+            .map_err(|fault| (fault, "unavailable"))?;
         self.identify(&mut caller)
             .await
             .map_err(|fault| (fault, "unavailable"))?;
@@ -262,15 +262,9 @@ impl Auth {
     /// Replaces the person that a token describes by the stored one, if there is one.
     async fn identify(&self, caller: &mut Caller) -> Result<(), Fault> {
         let described = caller.identity.owner.take();
-        let format = match self.cluster.known_placement() {
-            Some(known) => known.format,
-            None => self.placement().await?.format,
-        };
-        if format >= FormatVersion::FOURTH.0 {
-            let (stored, confirmed_at) = self.people.owner(&caller.tenant, &caller.principal).await?;
-            caller.identity.owner = stored.or(described);
-            caller.identity.confirmed_at = confirmed_at;
-        }
+        let (stored, confirmed_at) = self.people.owner(&caller.tenant, &caller.principal).await?;
+        caller.identity.owner = stored.or(described);
+        caller.identity.confirmed_at = confirmed_at;
         if let Some(owner) = caller
             .identity
             .owner
@@ -299,18 +293,15 @@ impl Auth {
             .await
     }
 
-    /// Nodes of the previous release would ignore a token's namespace permissions. Restricted keys exist only in format 2.
-    async fn require_format_2(&self) -> Result<(), Fault> {
-        let is_active = |placement: &wire::Placement| placement.format >= FormatVersion::SECOND.0;
-        if self.cluster.known_placement().is_some_and(|known| is_active(&known)) || is_active(&self.placement().await?)
-        {
+    /// While old data waits to be raised, only an operator gets in, who may have to remove a dead node first.
+    async fn require_served(&self, caller: &Caller) -> Result<(), Fault> {
+        let check = |placement: &wire::Placement| upgrade::check_served(wire::format_of(placement.format));
+        if caller.is_operator() || self.cluster.known_placement().is_none_or(|known| check(&known).is_ok()) {
             return Ok(());
         }
-        let why = upgrade_required(FormatVersion::SECOND, FormatVersion::FIRST);
-        Err(Fault::new(
-            "authorization_failed",
-            format!("this token has namespace permissions: {why}"),
-        ))
+        // The raise may have happened a moment ago.
+        let placement = Box::pin(self.placement()).await?;
+        check(&placement).map_err(|refused| Fault::new("service_unavailable", refused.0))
     }
 
     async fn has_tenant(&self, tenant: &TenantId) -> Result<bool, Fault> {
@@ -363,7 +354,11 @@ impl Auth {
             ));
         };
         crate::trace::caller(&info.tenant_id, key.kid());
-        self.holder(info, found.fetched)
+        let caller = self.holder(info, found.fetched)?;
+        self.require_served(&caller)
+            .await
+            .map_err(|fault| (fault, "unavailable"))?;
+        Ok(caller)
     }
 
     #[allow(clippy::result_large_err, reason = "its asynchronous callers return the same type")]

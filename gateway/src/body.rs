@@ -46,7 +46,7 @@ async fn collect(mut body: Body, bytes_max: usize) -> Result<Bytes, Fault> {
             read.extend_from_slice(&data);
         }
     }
-    crate::json_text::replace_lone_surrogates(&mut read);
+    waggle_formats::json_text::replace_lone_surrogates(&mut read);
     Ok(read.freeze())
 }
 

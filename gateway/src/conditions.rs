@@ -35,7 +35,6 @@ const NAMED_MAX: usize = 10;
 /// How soon an operator should act.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Severity {
     Critical,
     #[default]
@@ -45,7 +44,6 @@ pub enum Severity {
 
 output! {
     #[derive(Deserialize)]
-    #[non_exhaustive]
     pub struct Condition {
         /// Stable, and the `name` label of `waggle_condition`.
         name: String,
@@ -53,10 +51,8 @@ output! {
         message: String,
         remedy: String,
         /// The node at fault, if it is one.
-        #[doc(hidden)]
         node?: String,
         /// The name of the condition of which this one is only a consequence.
-        #[doc(hidden)]
         caused_by?: String,
     }
 }

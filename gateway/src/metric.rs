@@ -56,10 +56,6 @@ pub(crate) fn describe() {
     );
     describe_counter!("waggle_gateway_response_bytes_total", "Bytes of tool responses.");
     describe_counter!(
-        "waggle_gateway_response_bytes",
-        "Older name of the same counter with the _total suffix. `promtool check metrics` flags it."
-    );
-    describe_counter!(
         "waggle_mcp_protocol_requests_total",
         "MCP requests by protocol version."
     );
@@ -90,7 +86,6 @@ pub(crate) fn describe() {
 
 pub(crate) fn count_response_bytes(bytes: usize) {
     metrics::counter!("waggle_gateway_response_bytes_total").increment(bytes as u64);
-    metrics::counter!("waggle_gateway_response_bytes").increment(bytes as u64);
 }
 
 /// Requests that are being answered by this process.

@@ -100,11 +100,9 @@ fn cache<K: Eq + std::hash::Hash + Send + Sync + 'static, V: Clone + Send + Sync
         .build()
 }
 
-/// The gateway's URL, if it signs people in there. That needs format 4, and HTTPS beyond loopback.
+/// The gateway's URL, if it signs people in there. That needs HTTPS beyond loopback.
 pub(crate) fn issuer(app: &App, parts: &Parts) -> Option<String> {
-    app.oauth
-        .get()
-        .filter(|_| app.cluster.known_placement().is_none() || app.auth.people.are_kept())?;
+    app.oauth.get()?;
     Some(crate::http::request::base_url(app, parts)).filter(|url| waggle_config::checked::access::is_secure_url(url))
 }
 

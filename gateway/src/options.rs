@@ -17,7 +17,7 @@ use waggle_domain::cluster::meta::NodeId;
 pub struct Secret(Vec<u8>);
 
 impl Secret {
-    pub const BYTES_MIN: usize = 32;
+    pub(crate) const BYTES_MIN: usize = 32;
 
     pub fn new(bytes: impl Into<Vec<u8>>) -> Self {
         Self(bytes.into())
@@ -73,7 +73,6 @@ impl Connect {
     }
 
     /// Also tells where the cluster says that a node of [`GatewayOptions::nodes`] is, whose channel is never replaced.
-    #[doc(hidden)]
     #[must_use]
     pub fn on_advertised(self, note: impl Fn(NodeId, &str) + Send + Sync + 'static) -> Self {
         Self(self.0, Some(Arc::new(note)))

@@ -9,7 +9,6 @@ use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 use waggle_config::limits::KEYS_CACHED_MAX;
 use waggle_config::runtime::clock::Clock;
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{Principal, TenantId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::people::{ChangePeople, PeopleChange, Person, PersonKind};
@@ -61,13 +60,6 @@ impl People {
             owners,
             used: Mutex::default(),
         }
-    }
-
-    /// Whether the cluster's format has people.
-    pub(crate) fn are_kept(&self) -> bool {
-        self.cluster
-            .known_placement()
-            .is_some_and(|placement| placement.format >= FormatVersion::FOURTH.0)
     }
 
     pub(crate) async fn send(&self, request: PeopleRequest) -> Result<PeopleReply, Fault> {
@@ -160,7 +152,7 @@ impl People {
 
     /// A response does not wait long for names, and never fails for them.
     pub(crate) async fn names(&self, tenant: &TenantId, authors: BTreeSet<String>) -> Owners {
-        if authors.is_empty() || !self.are_kept() {
+        if authors.is_empty() {
             return Owners::new();
         }
         let found = tokio::time::timeout(2 * LOOKUP_TIME_MAX, Box::pin(self.look_up(tenant, authors))).await;
@@ -174,7 +166,7 @@ impl People {
     /// Has the use of a credential written in the background, unless a recent one is stored.
     pub(crate) fn note_use(&self, tenant: &TenantId, author: &str, owner: &PersonInfo, last_used_at: Option<i64>) {
         let now = self.clock.wall();
-        if last_used_at.is_some_and(|at| now.0 - at < USE_PRECISION) || !self.are_kept() {
+        if last_used_at.is_some_and(|at| now.0 - at < USE_PRECISION) {
             return;
         }
         let kind = PersonKind::from_number(owner.kind).filter(|_| author.starts_with("user:"));

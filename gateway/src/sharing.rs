@@ -11,9 +11,8 @@ use waggle_domain::base::id::TenantId;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::people::PersonKind;
-use waggle_domain::governance::members::{Access, Entry};
+use waggle_domain::governance::members::Access;
 use waggle_domain::governance::projects::Projects;
-use waggle_domain::governance::repositories::Repositories;
 use waggle_proto::wire::{self, PeopleRequest};
 
 use crate::auth::Caller;
@@ -104,17 +103,8 @@ impl SharingCache {
 
     /// Fails only if the meta shard does not respond and the tenant is new to this gateway: a guess could share private text.
     pub(crate) async fn of(&self, app: &App, tenant: &TenantId) -> Result<Arc<Sharing>, Fault> {
-        // Its format says whether there can be a list.
-        let deadline = tokio::time::Instant::now() + app.limits.call_time_default();
-        app.cluster.placement(deadline).await?;
         let now = app.clock.monotonic();
         let sharing = match self.tenants.get(tenant) {
-            _ if !app.auth.people.are_kept() => {
-                return Ok(Arc::new(Sharing {
-                    projects: Arc::new(Projects::all_shared()),
-                    ..Sharing::default()
-                }));
-            }
             Some((at, known)) if now.saturating_sub(at) < FRESH => return Ok(known),
             Some((_, known)) => {
                 // Other calls go on with what is known.
@@ -179,15 +169,10 @@ pub(crate) fn not_listed() -> Fault {
 
 /// The projects of a reply that was not asked to leave them out.
 pub(crate) fn projects_in(found: &wire::Sharing) -> Result<Projects, Fault> {
-    if let Some(packed) = &found.project_settings {
-        return wire::EditedProjects::unpack(packed).ok_or_else(Fault::internal);
-    }
-    let mut list = Repositories::new(found.repositories.clone(), found.aliases.clone());
-    list.descriptions.clone_from(&found.descriptions);
-    Ok(Projects::new(
-        &list,
-        found.projects.iter().cloned().map(Entry::from).collect(),
-    ))
+    let packed = found.project_settings.as_deref();
+    packed
+        .and_then(wire::EditedProjects::unpack)
+        .ok_or_else(Fault::internal)
 }
 
 /// Gives back what is known if the meta shard does not respond in time.

@@ -13,10 +13,9 @@ use waggle_domain::state::tables::typed::TenantRows;
 
 use crate::text::cues::informative_terms;
 
-pub use crate::legacy::deleted_passages::hidden_passages;
-pub use transfer::{blank_for_export, mark_for_export, mark_for_import};
-#[doc(hidden)]
-pub use transfer::{keep_for_import, passages_for_earlier_site};
+pub use crate::migrate::deleted_passages::hidden_passages;
+pub use transfer::keep_for_import;
+pub use transfer::{blank_for_export, mark_for_export};
 
 /// How often one note can be cleared or removed and imported again under a derived ID.
 const GENERATIONS_MAX: usize = 64;
@@ -28,7 +27,7 @@ pub fn is_deleted(rows: TenantRows<'_>, project_key: &str, statement: &Statement
 
 /// The byte ranges of a turn that deletions hide.
 pub fn deleted_spans(rows: TenantRows<'_>, turn: &Turn) -> Vec<(usize, usize)> {
-    let Some(mut spans) = crate::legacy::deleted_passages::spans(rows, turn) else {
+    let Some(mut spans) = crate::migrate::deleted_passages::spans(rows, turn) else {
         return vec![(0, turn.text.len())];
     };
     let stored = rows.hidden_ranges(turn.id, turn.text.len());

@@ -92,7 +92,6 @@ pub fn repairs(lower: &str) -> bool {
 }
 
 /// Whether a message is one plain question, and so tells nothing of its writer.
-#[doc(hidden)]
 pub fn only_asks(text: &str) -> bool {
     let text = text.trim();
     text.ends_with(['?', '？']) && !text.contains(['.', '!', ',', '。'])

@@ -8,7 +8,7 @@ pub mod deleted;
 pub mod dialogue;
 pub mod extract;
 pub mod fragment;
-mod legacy;
+mod migrate;
 pub mod overlap;
 pub mod passage;
 pub mod quotation;
@@ -21,5 +21,4 @@ pub mod standing;
 pub mod text;
 pub mod time_words;
 pub mod values;
-#[doc(hidden)]
 pub mod wording;

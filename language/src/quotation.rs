@@ -222,12 +222,6 @@ fn words(text: &str) -> Vec<String> {
         .collect()
 }
 
-/// Whether a note is worded from `source`: that has a quarter of its terms.
-pub fn is_supported(note: &str, source: &str) -> bool {
-    let terms = word_terms(note);
-    4 * terms.intersection(&word_terms(source)).count() >= terms.len().max(1)
-}
-
 /// Whether a note takes from a line of `foreign` what `own` does not have: a run of words, or more terms than from `own`.
 pub fn borrows(note: &str, own: &str, foreign: &str) -> bool {
     let terms = word_terms(note);
@@ -327,6 +321,5 @@ mod tests {
             "no, never disable signature checks",
             error
         ));
-        assert!(!is_supported("Upload the keys nightly.", own));
     }
 }

@@ -34,7 +34,6 @@ const CLAUSE_ENDS: [char; 8] = [',', ';', '，', '、', '；', '،', '—', '–
 
 /// How likely a text belongs in a profile, as log odds.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Score {
     /// That it says something lasting about a person.
     pub fact: f32,

@@ -58,14 +58,12 @@ impl Wording {
     }
 
     /// Whether this sentence repeats `original` and lacks none of its terms. With one term less, it may be about somebody else.
-    #[doc(hidden)]
     pub fn repeats_all_of(&self, original: &Self) -> bool {
         self.repeats(original) && original.terms.is_subset(&self.terms)
     }
 
     /// Whether this sentence repeats `original`, and either has it word for word or differs in at most one word of four. Small words
     /// count here, because they are what tells a request from a statement on its subject.
-    #[doc(hidden)]
     pub fn is_copy_of(&self, original: &Self) -> bool {
         if !self.repeats(original) {
             return false;

@@ -190,7 +190,6 @@ pub fn decode_shipped(bytes: &[u8], steps: &mut usize) -> Result<Shipped, Malfor
 }
 
 /// A move as it travels beside a batch. The bytes of several can be joined.
-#[doc(hidden)]
 pub fn encode_move(moved: &Move) -> Vec<u8> {
     generated::NoteMoves {
         all: vec![moved.to_message()],
@@ -198,33 +197,28 @@ pub fn encode_move(moved: &Move) -> Vec<u8> {
     .encode_to_vec()
 }
 
-#[doc(hidden)]
 pub fn decode_moves(bytes: &[u8], steps: &mut usize) -> Result<Vec<Move>, Malformed> {
     let moves: generated::NoteMoves = crate::metered::decode(bytes, steps)?;
     message::from_messages("moves", moves.all)
 }
 
 /// What an erasure found in a section, as it travels beside a batch. The bytes of several can be joined.
-#[doc(hidden)]
 pub fn encode_erased_parts(parts: &ErasedParts) -> Vec<u8> {
     let all = vec![parts.to_message()];
     generated::AllErasedParts { all }.encode_to_vec()
 }
 
-#[doc(hidden)]
 pub fn decode_erased_parts(bytes: &[u8], steps: &mut usize) -> Result<Vec<ErasedParts>, Malformed> {
     let parts: generated::AllErasedParts = crate::metered::decode(bytes, steps)?;
     message::from_messages("parts", parts.all)
 }
 
 /// When folders were imported, as a peer is told. No imports are no bytes.
-#[doc(hidden)]
 pub fn encode_imports(imports: &[FolderImport]) -> Vec<u8> {
     let all = message::to_messages(imports);
     generated::FolderImports { all }.encode_to_vec()
 }
 
-#[doc(hidden)]
 pub fn decode_imports(bytes: &[u8], steps: &mut usize) -> Result<Vec<FolderImport>, Malformed> {
     let imports: generated::FolderImports = crate::metered::decode(bytes, steps)?;
     message::from_messages("imports", imports.all)

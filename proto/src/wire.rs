@@ -12,14 +12,13 @@ mod generated {
 use std::hash::{Hash, Hasher};
 
 pub use convert::{
-    BadField, key_info, key_of, link, link_id, memory, memory_id, move_of_unit, node_info, node_info_of, node_state_of,
-    optional_memory_id, placement, placement_of, scope, scope_of, short_hash, unit, unit_of,
+    BadField, format_of, key_info, key_of, link, link_id, memory, memory_id, move_of_unit, node_info, node_info_of,
+    node_state_of, optional_memory_id, placement, placement_of, scope, scope_of, short_hash, unit, unit_of,
 };
 pub use generated::*;
 
 impl import_pages_reply::Result {
     /// Whether the page's held text gets rows. It does not if the page is refused, or is held whole.
-    #[doc(hidden)]
     pub fn is_compared(&self) -> bool {
         self.refusal.is_empty() && self.held.as_ref().is_none_or(|held| !held.keeps_page)
     }
@@ -31,24 +30,5 @@ impl Eq for Forgotten {}
 impl Hash for Forgotten {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.batch, &self.texts).hash(state);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::HashSet;
-
-    use super::*;
-
-    #[test]
-    fn released_messages_remain_usable_as_keys() {
-        let messages: (
-            federation::Invitation,
-            site::Invited,
-            TimelineItem,
-            EmbedRequest,
-            DeleteMemoryReply,
-        ) = Default::default();
-        assert_eq!(HashSet::from([messages.clone(), messages]).len(), 1);
     }
 }

@@ -79,11 +79,6 @@ impl Cluster {
             .filter_map(|url| url.as_str().map(str::to_owned))
             .collect();
         let nodes = list("nodes").iter().map(node).collect::<Result<HashMap<_, _>>>()?;
-        let key_file = dev.ready["operator_key_file"].as_str().context("the operator's key")?;
-        let operator_key = std::fs::read_to_string(key_file)
-            .context("read the operator's key")?
-            .trim()
-            .to_owned();
         Ok(Self {
             gateways,
             nodes,
@@ -93,7 +88,7 @@ impl Cluster {
             again: HashMap::new(),
             gateways_again: HashMap::new(),
             claims: HashMap::new(),
-            operator_key,
+            operator_key: operator_key_of(&dev)?,
             http: crate::http_builder().build()?,
             dev,
         })
@@ -230,9 +225,14 @@ impl Cluster {
         Ok(self.again.get(&id).map_or(self.node(id)?.pid, Server::pid))
     }
 
+    /// The log of a node that was started again.
+    pub fn log_of(&self, id: u64) -> Result<PathBuf> {
+        Ok(self.node(id)?.data_dir.with_extension("again.log"))
+    }
+
     /// Starts a node again with its own configuration.
     pub fn start_node(&mut self, id: u64) -> Result<()> {
-        let log = self.node(id)?.data_dir.with_extension("again.log");
+        let log = self.log_of(id)?;
         let server = Server::start(&format!("node {id}"), self.command(id)?.arg("--stop-with-stdin"), &log)?;
         self.again.insert(id, server);
         Ok(())
@@ -257,6 +257,24 @@ impl Cluster {
     /// From its next start on, a node runs as if it were of a release that supports format versions up to this.
     pub fn claim_format(&mut self, id: u64, highest: u32) {
         self.claims.insert(id, highest);
+    }
+
+    /// Kills every node, and gives the stopped cluster the nodes' directories in `other`, and so that cluster's identity and keys.
+    /// A node without one gets an empty directory.
+    pub fn take_directories(&mut self, other: &Path) -> Result<()> {
+        for gateway in [1, 2] {
+            self.stop_gateway(gateway)?;
+        }
+        for (id, node) in self.nodes.clone() {
+            self.kill_nine(id)?;
+            std::fs::remove_dir_all(&node.data_dir)?;
+            let given = other.join(format!("node-{id}"));
+            if given.exists() {
+                std::fs::rename(given, &node.data_dir)?;
+            }
+        }
+        self.operator_key = operator_key_of(&self.dev)?;
+        Ok(())
     }
 
     /// The binary of all that is started from now on.
@@ -337,6 +355,12 @@ impl Cluster {
         );
         json!({"label": format!("run {writer}-{number}"), "content": content, "node_type": "fact", "project": "cluster"})
     }
+}
+
+fn operator_key_of(dev: &Dev) -> Result<String> {
+    let file = dev.ready["operator_key_file"].as_str().context("the operator's key")?;
+    let key = std::fs::read_to_string(file).context("read the operator's key")?;
+    Ok(key.trim().to_owned())
 }
 
 /// Ends a child of `waggle dev`.

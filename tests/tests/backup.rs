@@ -354,32 +354,3 @@ async fn a_restore_keeps_a_memory_without_its_erased_edit_or_metadata() -> Resul
     );
     new.stop()
 }
-
-/// `backup restore-tenant` reads a backup through such a server.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_server_on_restored_data_runs_no_retention_or_ageing() -> Result<()> {
-    for (options, runs_jobs) in [(&[][..], true), (&["--no-jobs"], false)] {
-        let folder = tempfile::tempdir()?;
-        let dev = Dev::start_with(&folder.path().join("data"), options)?;
-        waggle_tests::site::Site::of(&dev.ready)?
-            .store("p", "The ferry leaves at dawn")
-            .await?;
-        let url = format!("{}/metrics", dev.ready["admin_url"].as_str().unwrap_or_default());
-        let metrics = waggle_tests::http_builder()
-            .build()?
-            .get(url)
-            .send()
-            .await?
-            .text()
-            .await?;
-        let jobs: Vec<&str> = metrics
-            .lines()
-            .filter(|line| line.starts_with("waggle_job_failures_total"))
-            .collect();
-        for name in ["retention", "sweep"] {
-            assert_eq!(jobs.concat().contains(name), runs_jobs, "{jobs:?}");
-        }
-        dev.stop()?;
-    }
-    Ok(())
-}

@@ -76,7 +76,8 @@ impl Fixture {
         Site::of(&ready)
     }
 
-    pub(crate) async fn assert_whole(&self, dev: &Dev) -> Result<()> {
+    /// The memories, links and turns that the release listed.
+    pub(crate) async fn assert_listed(&self, dev: &Dev) -> Result<()> {
         let site = self.person(dev, "admin_key")?;
         let all = "include_invalidated=true";
         for (list, query) in [("nodes", all), ("edges", all), ("transcripts", "")] {
@@ -87,6 +88,12 @@ impl Fixture {
                 &site.get(&format!("/api/graph/{list}"), query).await?[list],
             );
         }
+        Ok(())
+    }
+
+    pub(crate) async fn assert_whole(&self, dev: &Dev) -> Result<()> {
+        self.assert_listed(dev).await?;
+        let site = self.person(dev, "admin_key")?;
         assert_kept(
             &self.recorded["trash"]["items"],
             &site.get("/api/trash", "").await?["items"],

@@ -90,21 +90,10 @@ async fn released_data_opens_whole_and_its_source_keeps_its_corrections() -> Res
     let projects = caller.get("/api/admin/projects").await?;
     assert_kept(&fixture.recorded["projects"], &projects["projects"]);
 
-    // Each name of the command keeps the table that a pipe got when that name was released.
     assert_eq!(
         json!(fixture.run(&dev, "project list")?),
         fixture.recorded["project_table"]
     );
-    let table = fixture.run(&dev, "repository list")?;
-    let rows = Vec::from_iter(
-        table
-            .lines()
-            .map(|row| Vec::from_iter(row.split_whitespace()).join(" ")),
-    );
-    assert_eq!(rows[0], "REPOSITORY USES THE MEMORY OF DESCRIPTION");
-    for row in ["sales Prices", "wages payroll"] {
-        assert!(rows.iter().any(|listed| listed == row), "{table}");
-    }
 
     fixture.run(&dev, "import --documents --project guides --source guides guides")?;
     assert_corrections(&admin).await;

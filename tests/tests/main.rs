@@ -54,6 +54,7 @@ mod pinned;
 mod project_lists;
 mod qdrant;
 mod quotas;
+mod raising;
 mod raw_requests;
 mod recall;
 mod recall_content;

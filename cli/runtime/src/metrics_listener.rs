@@ -34,10 +34,10 @@ pub async fn serve(config: &MetricsConfig, routes: Router, stop: CancellationTok
     let Some(address) = config.listen() else {
         return Ok(());
     };
-    let token = config.token_file().map(identity::read_secret).transpose();
+    let token = config.token_file().map(identity::read_key).transpose();
     let token = token.context("read metrics.token_file")?;
     // Digests compare in constant time.
-    let token = token.map(|token| blake3::hash(token.trim_start_matches('\u{feff}').as_bytes()));
+    let token = token.map(|token| blake3::hash(token.as_bytes()));
     let listener = TcpListener::bind(address)
         .await
         .with_context(|| format!("listen at {address} (metrics.listen)"))?;

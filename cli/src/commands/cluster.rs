@@ -138,11 +138,7 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
 fn shape(args: &Shape, apply: bool) -> Result<()> {
     let client = args.client.admin()?;
     let ask = |apply: bool| {
-        let mut body = json!({"replication": args.replication, "apply": apply});
-        // Gateways of the previous release refuse the field.
-        if let Some(shards) = args.shards {
-            body["shards"] = json!(shards);
-        }
+        let body = json!({"replication": args.replication, "shards": args.shards, "apply": apply});
         client.post("/api/admin/cluster/plan", &body)
     };
     let plan = ask(false)?;

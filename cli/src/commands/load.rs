@@ -3,8 +3,8 @@
 use serde_json::Value;
 use waggle_client::client::Client;
 
-/// Adds `bytes` and `calls_per_minute` to each row with a `shard`. They stay absent if the key is no operator's, the gateway is of
-/// an earlier release, or no replica answers.
+/// Adds `bytes` and `calls_per_minute` to each row with a `shard`. They stay absent if the key is no operator's, or no
+/// replica answers.
 pub(super) fn add_to(client: &Client, tenant: Option<&str>, rows: &mut [Value]) {
     let selection = tenant.map(|tenant| format!("?tenant_id={tenant}")).unwrap_or_default();
     let Ok(load) = client.get(&format!("/api/admin/cluster/load{selection}")) else {

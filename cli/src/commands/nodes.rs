@@ -192,7 +192,10 @@ fn nodes_table(nodes: &[NodeStatus], client: &Client) -> String {
         conditions = decode(&response["conditions"]).ok();
     }
     let row = |node: &NodeStatus| {
-        let is_well = node.degraded.is_empty() || !is_at_fault(&NodeId(node.node).to_string(), conditions.as_deref());
+        let is_well = node.degraded.is_empty()
+            || conditions
+                .as_ref()
+                .is_some_and(|all| !is_at_fault(&NodeId(node.node).to_string(), all));
         let health = match (node.answers, is_well) {
             (false, _) => "does not answer",
             (true, true) => "ok",

@@ -245,19 +245,7 @@ fn search_hidden_words(client: &Client, policies: &PolicyView, found: &mut Findi
 fn search_trash(client: &Client, policies: &PolicyView, wanted: &Pattern, found: &mut Findings) -> Result<()> {
     let mut after = String::new();
     loop {
-        let page = match client.get(&format!("/api/trash?with_texts=true&limit=200{after}")) {
-            // A gateway of an earlier release, or a cluster that has no trash yet.
-            Err(error)
-                if matches!(
-                    Failure::from_error(&error).code.as_deref(),
-                    Some("validation_failed" | "not_found")
-                ) =>
-            {
-                print_error("warning: the trash was not searched, because the cluster's upgrade is not complete");
-                return Ok(());
-            }
-            page => page?,
-        };
+        let page = client.get(&format!("/api/trash?with_texts=true&limit=200{after}"))?;
         for item in page["items"].as_array().into_iter().flatten() {
             let project = item["project"].as_str().unwrap_or_default();
             let mut pass = Pass::for_report(policies);

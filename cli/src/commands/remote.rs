@@ -55,11 +55,6 @@ pub(crate) struct Push {
     /// The environment variable with the passphrase.
     #[arg(long, value_name = "NAME", default_value = PASSPHRASE)]
     passphrase_env: String,
-    // Waggle's scripts may name these defaults.
-    #[arg(long = "encrypt", hide = true, conflicts_with = "no_encrypt")]
-    _encrypt: bool,
-    #[arg(long = "drive", hide = true, conflicts_with = "to")]
-    _drive: bool,
     #[command(flatten)]
     google: DriveArgs,
     #[command(flatten)]
@@ -75,7 +70,7 @@ pub(crate) struct Pull {
     #[command(flatten)]
     how: How,
     /// The original Waggle's name for --strategy.
-    #[arg(long, alias = "merge-strategy", hide = true, conflicts_with = "strategy",
+    #[arg(long, hide = true, conflicts_with = "strategy",
           value_parser = ["skip-existing", "overwrite", "branch"])]
     import_strategy: Option<String>,
     /// The environment variable with the passphrase of an encrypted file.

@@ -29,7 +29,7 @@ pub(crate) enum Verb {
 #[derive(clap::Args)]
 pub(crate) struct Common {
     /// Required with an operator key. Default: the tenant of the key.
-    #[arg(long, alias = "tenant")]
+    #[arg(long)]
     tenant_id: Option<TenantId>,
     #[command(flatten)]
     client: ClientArgs,

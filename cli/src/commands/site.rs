@@ -5,8 +5,6 @@ mod join;
 mod tables;
 mod verify;
 
-use std::io::IsTerminal;
-
 use anyhow::{Context, Result};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -59,9 +57,6 @@ pub(crate) enum Verb {
         /// Show what would leave, and change nothing.
         #[arg(long)]
         dry_run: bool,
-        /// Also send deletions from before format 3, which may remove the peer's own data. A terminal asks.
-        #[arg(long)]
-        send_old_deletions: bool,
     },
     /// Remove a peer's memories and turns from this site only, for good. It also works after `remove`.
     Evict {
@@ -233,29 +228,6 @@ impl FeedArgs {
         Ok(projects.any(|project| project["access"] == Access::ReadOnly.word()))
     }
 
-    /// Whether the operator wants to send the deletions from before format 3, if the rule would start to send any.
-    fn ask_about_old_deletions(&self, share: &Share) -> Result<bool> {
-        let mut trial = share_body(share);
-        trial["dry_run"] = json!(true);
-        let planned = self
-            .peer
-            .common
-            .client
-            .admin()?
-            .post(&format!("{}/share", self.peer.path()), &trial)?;
-        let count = serde_json::from_value::<Shared>(planned)
-            .context("read the response")?
-            .old_deletions;
-        if count == 0 {
-            return Ok(false);
-        }
-        let peer = &self.peer.peer;
-        eprint!("{count} deletions from before format 3 may remove data that {peer} wrote. Send them? [y/N] ");
-        let mut answer = String::new();
-        std::io::stdin().read_line(&mut answer).context("read the answer")?;
-        Ok(matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"))
-    }
-
     fn quarantine(&self, action: &str, records: Vec<String>) -> Result<()> {
         self.peer.post(
             action,
@@ -304,8 +276,8 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
         Verb::Transit { feed, state } => {
             let body = json!({"tenant": feed.tenant()?, "enabled": state == "on"});
             feed.peer.post("transit", body, |shared| match state.as_str() {
-                "on" => tables::shared(shared, false) + "What third sites wrote crosses once the peer has transit on too.\n",
-                _ => tables::shared(shared, false) + "What third sites wrote no longer crosses. The peer keeps what it has.\n",
+                "on" => tables::shared(shared) + "What third sites wrote crosses once the peer has transit on too.\n",
+                _ => tables::shared(shared) + "What third sites wrote no longer crosses. The peer keeps what it has.\n",
             })
         }
         Verb::Share {
@@ -315,7 +287,6 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
             turns,
             transit,
             dry_run,
-            send_old_deletions,
         } => {
             let is_default_direction = direction.is_none() && feed.may_have_read_only_project()?;
             let direction = direction.unwrap_or(Direction::Both);
@@ -328,24 +299,19 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
                 turns,
                 transit,
             });
-            let mut share = Share {
+            let share = Share {
                 tenant: feed.tenant()?,
                 rule,
                 dry_run,
-                send_old_deletions,
                 is_default_direction,
             };
-            if !dry_run && !send_old_deletions && std::io::stdin().is_terminal() && std::io::stdout().is_terminal() {
-                share.send_old_deletions = feed.ask_about_old_deletions(&share)?;
-            }
-            let sends_old = share.send_old_deletions;
             let body = share_body(&share);
             feed.peer.post("share", body, |mut shared: Shared| {
                 if !transit && (send || receive) && shared.rules.iter().any(|rule| rule.transit) {
                     let warning = "unlike other rules for this peer, this one leaves out what third sites wrote; add --transit for that";
                     shared.warnings.push(warning.to_owned());
                 }
-                tables::shared(shared, sends_old)
+                tables::shared(shared)
             })
         }
         Verb::Evict { feed, pattern, dry_run } => evict::run(&feed, pattern, dry_run),
@@ -356,7 +322,7 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
                 pattern,
             },
             |shared| {
-                tables::shared(shared, false)
+                tables::shared(shared)
                     + "These projects stay here until `waggle site share` names them again. The peer keeps what it has received.\n"
             },
         ),

@@ -34,10 +34,7 @@ struct Status {
     commit: String,
     draining: bool,
     degraded: Vec<String>,
-    under_replicated: Option<String>,
-    warnings: Vec<String>,
-    /// Absent from gateways of earlier releases.
-    conditions: Option<Vec<Condition>>,
+    conditions: Vec<Condition>,
     nodes: Vec<Node>,
 }
 
@@ -75,7 +72,7 @@ pub(crate) fn run(args: Args) -> Result<()> {
     let mut status = client.get("/status").map_err(for_operators)?;
     let summary: Status = decode(&status)?;
     // Without a working meta shard, asking for the peers would only time out.
-    let mut conditions = summary.conditions.iter().flatten();
+    let mut conditions = summary.conditions.iter();
     let is_sound = summary.degraded.is_empty() && conditions.all(|condition| condition.name != "shard_unavailable");
     let peers = if is_sound { health::peers(&client) } else { Vec::new() };
     if let Some(fields) = status.as_object_mut().filter(|_| !peers.is_empty()) {
@@ -103,21 +100,18 @@ fn for_operators(error: anyhow::Error) -> anyhow::Error {
         .into()
 }
 
-/// The first condition that fails the check. A gateway of an earlier release says only what is degraded.
+/// The first condition that fails the check.
 fn failing(status: &Status, has_warnings: bool) -> Option<String> {
-    let Some(conditions) = &status.conditions else {
-        return status.degraded.first().cloned();
-    };
-    let mut causes = conditions.iter().filter(|condition| condition.caused_by.is_empty());
+    let mut causes = status
+        .conditions
+        .iter()
+        .filter(|condition| condition.caused_by.is_empty());
     let found = causes.find(|condition| has_warnings || condition.severity == Severity::Critical);
     found.map(|condition| format!("{}: {}", condition.name, condition.message))
 }
 
-/// A leader fails its own health check while a follower is away. The conditions know whose fault that is, if the gateway has them.
-pub(super) fn is_at_fault(node: &str, conditions: Option<&[Condition]>) -> bool {
-    let Some(conditions) = conditions else {
-        return true;
-    };
+/// A leader fails its own health check while a follower is away. The conditions know whose fault that is.
+pub(super) fn is_at_fault(node: &str, conditions: &[Condition]) -> bool {
     conditions
         .iter()
         .any(|condition| condition.node == node && condition.caused_by.is_empty())
@@ -138,7 +132,7 @@ fn screen(status: &Status) -> String {
             let shards = &node.shards;
             let leads = |shard: &&Shard| shard.is_leader && shard.is_led;
             let led = shards.iter().filter(leads).count();
-            let is_well = node.degraded.is_empty() || !is_at_fault(&node.node, status.conditions.as_deref());
+            let is_well = node.degraded.is_empty() || !is_at_fault(&node.node, &status.conditions);
             vec![
                 node.node.clone(),
                 describe(&node.version, &node.commit),
@@ -171,38 +165,22 @@ fn screen(status: &Status) -> String {
     for node in silent {
         let _ = writeln!(text, "{}  DOES NOT ANSWER", node.node);
     }
-    if let Some(conditions) = &status.conditions {
-        for condition in conditions.iter().filter(|condition| condition.caused_by.is_empty()) {
-            let severity = if condition.severity == Severity::Critical {
-                "critical"
-            } else {
-                "warning"
-            };
-            let _ = writeln!(
-                text,
-                "\n{severity}: {}\n  remedy: {}",
-                condition.message, condition.remedy
-            );
-            let consequences = conditions.iter().filter(|other| other.caused_by == condition.name);
-            let names = Vec::from_iter(BTreeSet::from_iter(consequences.map(|other| other.name.as_str())));
-            if !names.is_empty() {
-                let _ = writeln!(text, "  leads to: {}", names.join(", "));
-            }
-        }
-        return text;
-    }
-    for reason in &status.degraded {
-        let _ = writeln!(text, "\ndegraded: {reason}");
-    }
-    if let Some(reason) = &status.under_replicated {
-        let _ = writeln!(text, "\nunder-replicated: {reason}; add or replace nodes");
-    }
-    for warning in &status.warnings {
-        let _ = writeln!(text, "\nwarning: {warning}");
-    }
-    for node in answering {
-        for reason in &node.degraded {
-            let _ = writeln!(text, "\n{} degraded: {reason}", node.node);
+    let conditions = &status.conditions;
+    for condition in conditions.iter().filter(|condition| condition.caused_by.is_empty()) {
+        let severity = if condition.severity == Severity::Critical {
+            "critical"
+        } else {
+            "warning"
+        };
+        let _ = writeln!(
+            text,
+            "\n{severity}: {}\n  remedy: {}",
+            condition.message, condition.remedy
+        );
+        let consequences = conditions.iter().filter(|other| other.caused_by == condition.name);
+        let names = Vec::from_iter(BTreeSet::from_iter(consequences.map(|other| other.name.as_str())));
+        if !names.is_empty() {
+            let _ = writeln!(text, "  leads to: {}", names.join(", "));
         }
     }
     text
@@ -244,7 +222,8 @@ mod tests {
     fn one_screen_shows_who_is_well_and_who_is_not() {
         let status = json!({
             "cluster_id": "07", "version": "0.2.0", "commit": "1a2b3c4d", "draining": false, "degraded": ["no node that answers has a replica of shd_3"],
-            "nodes": [
+            "conditions": [{"name": "disk_full", "severity": "critical", "node": "nod_1", "message": "nod_1 has no room", "remedy": "add a disk"}],
+        "nodes": [
                 {"node": "nod_1", "answers": true, "version": "0.1.0", "read_only": false, "degraded": ["disk: 1 %"],
                  "disk_free_bytes": 1_073_741_824_u64, "disk_total_bytes": 4_294_967_296_u64, "index_bytes": 1_572_864,
                  "encoder": {"queue": 0, "without_vectors": 12}, "shards": [{"is_leader": true, "is_led": true}, {"is_leader": true, "is_led": false}]},
@@ -257,8 +236,7 @@ mod tests {
              NODE   VERSION  STATE     LEADS  DISK FREE      INDEX    WITHOUT VECTORS\n\
              nod_1  0.1.0    degraded  1/2    1.0 GiB (25%)  1.5 MiB  12\n\
              nod_2  DOES NOT ANSWER\n\n\
-             degraded: no node that answers has a replica of shd_3\n\n\
-             nod_1 degraded: disk: 1 %\n"
+             critical: nod_1 has no room\n  remedy: add a disk\n"
         );
     }
 }

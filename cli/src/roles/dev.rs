@@ -69,9 +69,6 @@ pub(crate) struct Args {
     /// Stop when standard input ends, so that a site does not outlive `waggle dev --sites`.
     #[arg(long, hide = true)]
     stop_with_stdin: bool,
-    /// Run no background job, because the data is a backup that is being read.
-    #[arg(long, hide = true)]
-    no_jobs: bool,
     /// When ready, print one line of JSON instead of the banner.
     #[arg(long)]
     json: bool,
@@ -220,12 +217,9 @@ async fn serve(args: Args, settings: settings::Settings) -> Result<()> {
     )?;
     // A cluster of one.
     options.no_other_copies = true;
-    let start = if args.no_jobs {
-        Node::start_without_jobs
-    } else {
-        Node::start
-    };
-    let node = start(options, Arc::clone(&clock)).await.context("start the node")?;
+    let node = Node::start(options, Arc::clone(&clock))
+        .await
+        .context("start the node")?;
     if let Some(reranker) = reranker {
         node.set_reranker(reranker);
     }

@@ -22,6 +22,7 @@ use waggle_config::limits::RPC_BYTES_MAX;
 use waggle_config::peer_tls::PeerTls;
 use waggle_config::runtime::clock::{Clock, System};
 use waggle_config::runtime::tasks::Tasks;
+use waggle_domain::base::format::FormatVersion;
 use waggle_domain::cluster::meta::NodeId;
 use waggle_node::{Dial as _, TlsDial};
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
@@ -158,11 +159,12 @@ async fn answers(admin: &Client, path: &'static str, processes: &mut Processes, 
     }
 }
 
-/// Waits until all nodes are there and every shard has a leader and its voters.
+/// Waits until all nodes are there, every shard has a leader and its voters, and old data has been raised.
 async fn complete(admin: &Client, wanted: &Wanted, processes: &mut Processes, deadline: Instant) -> Result<Value> {
     loop {
         let cluster = answers(admin, "/api/admin/cluster", processes, deadline).await?;
-        if is_complete(&cluster, wanted.nodes) {
+        let is_served = cluster["format_version"].as_u64() >= Some(FormatVersion::SERVED_MIN.0.into());
+        if is_served && is_complete(&cluster, wanted.nodes) {
             return Ok(cluster);
         }
         if Instant::now() >= deadline {

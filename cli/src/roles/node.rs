@@ -159,6 +159,7 @@ async fn serve(
     node.set_federation_verify_interval(config.federation_verify_interval());
     node.set_upkeep(config.repair_after(), config.verify_interval());
     node.set_configured_transcripts(config.transcripts());
+    node.start_raising();
     node.set_federation_listen(config.federation_listen());
     let (outgrown, needs_restart) = (node.outgrown(), node.needs_restart());
     health.started(node.status_probe());

@@ -1,6 +1,5 @@
 //! The data directory before a role starts: who uses it, whose it is, and the secrets and certificates in it.
 
-use std::fmt::Write as _;
 use std::fs::{self, File, TryLockError};
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -150,7 +149,7 @@ pub(crate) fn incarnation(dir: &DataDir) -> Result<[u8; 16]> {
     }
     let mut bytes = [0; 16];
     random(&mut bytes)?;
-    identity::write(&path, format!("{}\n", hex(&bytes)).as_bytes(), Access::Everyone)?;
+    identity::write(&path, format!("{}\n", hex::encode(&bytes)).as_bytes(), Access::Everyone)?;
     Ok(bytes)
 }
 
@@ -226,7 +225,7 @@ pub(crate) fn ensure_secrets(dir: &DataDir) -> Result<()> {
         if !path.exists() {
             let mut bytes = [0; SECRET_BYTES];
             random(&mut bytes)?;
-            identity::write(&path, format!("{}\n", hex(&bytes)).as_bytes(), Access::Owner)?;
+            identity::write(&path, format!("{}\n", hex::encode(&bytes)).as_bytes(), Access::Owner)?;
         }
     }
     Ok(())
@@ -313,15 +312,6 @@ key_file = "../certificates/gateway-1.key"
 
 pub(crate) fn random(bytes: &mut [u8]) -> Result<()> {
     getrandom::fill(bytes).map_err(|error| anyhow::anyhow!("get random bytes from the operating system: {error}"))
-}
-
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(bytes.len() * 2);
-    for byte in bytes {
-        // Writing to a String cannot fail.
-        let _ = write!(text, "{byte:02x}");
-    }
-    text
 }
 
 #[cfg(test)]

@@ -14,7 +14,6 @@ use waggle_config::identity::{self, Access};
 use waggle_config::limits::DRAIN_TIME_MAX;
 use waggle_config::peer_tls::PeerTls;
 use waggle_config::runtime::clock::{Clock, System};
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::{NodeId, NodeInfo};
 use waggle_gateway::secret_marks;
@@ -164,7 +163,7 @@ impl NewCluster {
         let Some((pepper, secret)) = files.filter(|_| !self.new_secrets) else {
             let mut bytes = [0; 64];
             prepare::random(&mut bytes)?;
-            return Ok([prepare::hex(&bytes[..32]), prepare::hex(&bytes[32..])]);
+            return Ok([hex::encode(&bytes[..32]), hex::encode(&bytes[32..])]);
         };
         let secrets = [identity::read_secret(pepper)?, identity::read_secret(secret)?];
         if !old_marks.is_empty() && secret_marks(secrets[0].as_bytes(), secrets[1].as_bytes()) != old_marks {
@@ -211,7 +210,6 @@ impl NewCluster {
             secret_marks: secret_marks(pepper.as_bytes(), secret.as_bytes()),
             ..old
         };
-        let has_sign_ins = shape.format >= FormatVersion::FOURTH;
         let mut rebuild = Rebuild::create(&options, shape, clock.wall())?;
         fill(&mut rebuild)?;
         if self.is_checked {
@@ -273,10 +271,8 @@ impl NewCluster {
         };
         let sign_ins = if keeps_access {
             "Sign-ins, invitations and promotions go on.\n".to_owned()
-        } else if has_sign_ins {
-            sign_in_notice(&invited)
         } else {
-            String::new()
+            sign_in_notice(&invited)
         };
         let members = members_notice(&suspended, keeps_access);
         let qdrant = if uses_qdrant {
@@ -334,7 +330,7 @@ fn sign_in_notice(invited: &BTreeSet<(TenantId, String)>) -> String {
     format!(
         "\nAll sign-ins, promotions and open invitations have ended.\n\
          Whoever has neither an API key nor a work account needs a new invitation:\n\
-         `waggle person invite NAME --again --tenant-id TENANT`. Those whom release 0.2 invited are only in `waggle person list`.\n{}",
+         `waggle person invite NAME --again --tenant-id TENANT`. \n{}",
         if rows.is_empty() {
             String::new()
         } else {

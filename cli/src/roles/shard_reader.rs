@@ -22,8 +22,8 @@ use waggle_proto::wire::backup_service_client::BackupServiceClient;
 use waggle_proto::wire::backup_status_service_client::BackupStatusServiceClient;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use waggle_proto::wire::{
-    self, BackupPage, BackupReport, BasePage, BeginBackupRequest, FinishBackupRequest, GetParentReply,
-    GetParentRequest, ReadBaseRequest, ReadLogsReply, ReadLogsRequest, ReadShardRequest,
+    self, BackupPage, BackupReport, BasePage, BeginBackupRequest, FinishBackupRequest, GetParentRequest,
+    ReadBaseRequest, ReadLogsReply, ReadLogsRequest, ReadShardRequest,
 };
 
 use super::prepare::FIRST_NODE;
@@ -146,13 +146,9 @@ impl ShardReader {
     /// What a restore has recorded of the cluster's source.
     pub(crate) fn parent(&self) -> Result<Option<String>> {
         let asking = self.ask(ShardId::META, async |node| {
-            match BackupStatusServiceClient::new(node)
+            BackupStatusServiceClient::new(node)
                 .get_parent(GetParentRequest {})
                 .await
-            {
-                Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(GetParentReply::default())),
-                reply => reply,
-            }
         });
         let reply = self
             .runtime
@@ -245,9 +241,6 @@ impl ShardReader {
                     Ok(Err(status)) => match status.code() {
                         Code::NotFound => return Err(Failure::new(failure::NOT_FOUND, status.message()).into()),
                         Code::InvalidArgument => bail!("{}", status.message()),
-                        Code::Unimplemented => {
-                            "the node runs a release without this kind of backup; upgrade it".to_owned()
-                        }
                         _ => status.message().to_owned(),
                     },
                     Err(_) => {

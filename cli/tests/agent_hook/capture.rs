@@ -28,7 +28,7 @@ fn a_project_is_a_repository() {
         "",
     );
 
-    // The agent enters another repository in the middle of the turn.
+    // That project has only the name of two folders. The agent enters another repository in the middle of the turn.
     machine.hook(&api, "a", "UserPromptSubmit", json!({"prompt": decision("ferry")}));
     machine.hook(
         &unrelated,
@@ -44,9 +44,9 @@ fn a_project_is_a_repository() {
     );
     machine.confirm_suggestions(&api);
     for (session, dir, expected) in [
-        ("b", home.path().join("acme/hotfix"), [true, true]),
+        ("b", home.path().join("acme/hotfix"), [true, false]),
         ("c", clone, [true, false]),
-        ("d", unrelated, [false, true]),
+        ("d", unrelated, [false, false]),
     ] {
         let briefing = machine.hook(&dir, session, "SessionStart", json!({})).to_string();
         assert_eq!(
@@ -149,7 +149,7 @@ fn an_undeliverable_message_blocks_no_other_and_is_reported() {
         key: key["raw_api_key"].as_str().map(str::to_owned),
     };
     run("quota set --tenant-id dev --namespace full --stored-bytes 0 --json");
-    let shop = machine.repository("shop", "https://git.example.org/acme/shop.git");
+    let shop = machine.project("shop");
     machine.say(&machine.project("forbidden"), "a", &decision("crane"));
     machine.say(&machine.project("full"), "b", &decision("winch"));
     machine.say(&shop, "c", &decision("ferry"));

@@ -48,9 +48,6 @@ impl Project {
         let (given, own) = (name_key(given), name_key(&self.name));
         given != own
             && (own.ends_with(&format!("/{given}"))
-                || self
-                    .former_name
-                    .as_deref()
-                    .is_some_and(|folder| name_key(folder) == given))
+                || self.folder.as_deref().is_some_and(|folder| name_key(folder) == given))
     }
 }

@@ -105,7 +105,6 @@ impl ClientArgs {
 
     /// For a command that prints stored text. Unless that goes to a terminal, an agent may be running it, and hooks would record in
     /// this directory's repository what the agent makes of it.
-    #[doc(hidden)]
     pub fn for_reading(&self) -> Result<Client> {
         Ok(self.public()?.for_reading())
     }

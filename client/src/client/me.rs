@@ -11,12 +11,8 @@ use crate::output::decode;
 use crate::responses::Me;
 
 impl Client {
-    /// Empty from a gateway of release 0.1.
     pub(crate) fn me(&self) -> Result<Me> {
-        let me: Me = match self.get("/api/me") {
-            Err(error) if Failure::from_error(&error).code.as_deref() == Some("not_found") => return Ok(Me::default()),
-            response => decode(&response?)?,
-        };
+        let me: Me = decode(&self.get("/api/me")?)?;
         // A proxy's page must not pass for "no personal memory", or private words would go to a shared project.
         ensure!(
             !me.author.is_empty(),

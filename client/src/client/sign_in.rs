@@ -30,8 +30,7 @@ pub(crate) struct SignIn {
     /// The tenant and one of the person's authors. It names the spool.
     pub(crate) user: String,
     pub(crate) resource: String,
-    /// What was requested. Empty in a sign-in of release 0.1.
-    #[serde(default)]
+    /// What was requested.
     pub(crate) scope: String,
     pub(crate) client_id: String,
     pub(crate) token_endpoint: String,
@@ -42,8 +41,7 @@ pub(crate) struct SignIn {
     pub(crate) refresh_token: Option<String>,
     /// In seconds since 1970.
     pub(crate) renew_at: i64,
-    /// Of the access token. 0 in a file of release 0.2.
-    #[serde(default)]
+    /// Of the access token.
     pub(crate) expires_at: i64,
     /// The issuer has said that a renewal can be repeated, so one may be abandoned.
     #[serde(default)]

@@ -251,7 +251,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     };
     let project = args.project.clone().map_or(project, |name| Project {
         name,
-        former_name: None,
+        folder: None,
         is_personal: false,
         is_work_tree: false,
     });
@@ -293,15 +293,8 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     // The logs of these clients can restore a count that was lost.
     let shares_ids = !session.is_empty()
         && (conversation.is_seen_from_start || matches!(hooks.client, "claude-code" | "codex" | copilot::CLIENT));
-    // A key may be confined to the name that an earlier release gave the project.
-    let earlier = crate::project::work_tree(&dir)
-        .filter(|_| args.project.is_none())
-        .and_then(crate::project::earlier_project);
-    let is_here = here == conversation.project;
-    let fallback = earlier.filter(|_| is_here).or_else(|| project.former_name.clone());
-    let fallback = fallback.filter(|_| !project.is_personal);
     // A full disk or spool must not prevent recall or delivery.
-    match Recorder::new(&spool, scope, fallback.as_deref(), shares_ids, &conversation).record(event, payload, args) {
+    match Recorder::new(&spool, scope, shares_ids, &conversation).record(event, payload, args) {
         Ok(true) => conversation.recalled.clear(),
         Ok(false) => {}
         Err(error) => {
@@ -321,7 +314,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
             is_personal: project.is_personal,
             is_work_tree: project.is_work_tree,
             session_id: session.to_owned(),
-            directory: is_here.then(|| dir.clone()),
+            directory: (here == conversation.project).then(|| dir.clone()),
             provider: Some(prompt_author::log_header(payload).provider)
                 .filter(|name| is_own_client && !name.is_empty()),
             model: payload["model"].as_str().filter(|_| is_own_client).map(str::to_owned),
@@ -371,11 +364,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     conversation.read(&prompt);
     conversation.read(recorder::response(payload));
 
-    let mut names = Vec::new();
-    if hooks.takes_context(event) && (event == Event::Start || !prompt.is_empty()) {
-        names.push(project.name.clone());
-        names.extend(project.former_name.filter(|_| !conversation.lacks_former_project));
-    }
+    let recalls = hooks.takes_context(event) && (event == Event::Start || !prompt.is_empty());
     let mut introduced = if project.is_personal {
         PERSONAL.to_owned()
     } else {
@@ -384,7 +373,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     let (mut result, mut readers, mut notice) = (Ok(()), String::new(), None);
     if conversation.may_wait(event) {
         let wanted = Wanted {
-            projects: names,
+            project: recalls.then(|| project.name.clone()),
             is_personal: project.is_personal,
             is_work_tree: project.is_work_tree,
             page: wants_page,
@@ -392,8 +381,8 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
             prompt: query,
         };
         match conversation.unlocked(|| call_gateway(args, spool.clone(), event, wanted))? {
-            Some(Ok(Recalled { name, pages, matches })) => {
-                readers = pages.first().map(|page| page.readers.clone()).unwrap_or_default();
+            Some(Ok(Recalled { name, page, matches })) => {
+                readers = page.as_ref().map(|page| page.readers.clone()).unwrap_or_default();
                 match (conversation.readers.as_str(), readers.as_str()) {
                     (_, "" | "nobody") => {}
                     _ if !is_resumed || session.is_empty() => conversation.readers.clone_from(&readers),
@@ -402,41 +391,28 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
                     ("", _) => {}
                     _ => readers.clone_from(&conversation.readers),
                 }
-                let recalled = if pages.is_empty() { &matches } else { &pages };
-                conversation.lacks_page &=
-                    pages.is_empty() || pages.iter().any(|page| context::warns(page, "index_warming"));
+                let recalled = page.as_ref().or(matches.as_ref());
+                conversation.lacks_page &= page.as_ref().is_none_or(|page| context::warns(page, "index_warming"));
                 introduced = name
                     .filter(|name| *name == project.name || project.is_work_tree)
                     .unwrap_or(introduced);
-                let warnings = recalled.iter().take(1).flat_map(|page| &page.warnings);
+                let warnings = recalled.iter().flat_map(|page| &page.warnings);
                 notice = warnings
                     .clone()
                     .find_map(|warning| notices::of_warning(&known, warning));
                 reply
                     .problems
                     .extend(warnings.filter_map(|warning| Some(warning.strip_prefix("key_expiring: ")?.to_owned())));
-                conversation.lacks_former_project |= recalled
-                    .get(1)
-                    .is_some_and(|former| context::warns(former, "scope_unknown"));
                 let mut tree = WorkTree::of(&dir);
                 if let Some(tree) = tree.as_ref().filter(|_| is_opening && args.project.is_none()) {
-                    let is_new = recalled
-                        .first()
-                        .is_some_and(|page| context::warns(page, "scope_unknown"));
+                    let is_new = recalled.is_some_and(|page| context::warns(page, "scope_unknown"));
                     reply
                         .problems
                         .extend(tree.renaming(&spool, &project.name).filter(|_| is_new));
                 }
                 let mut marks = |line: &_| tree.as_mut().map(|tree| tree.marks(line)).unwrap_or_default();
-                let mut lines = context::page(&pages, &mut conversation, &mut marks);
-                let matching = context::matches(&matches, &mut conversation, &mut marks);
-                // An earlier server would refuse a later import of the same activity without them.
-                if recalled
-                    .iter()
-                    .any(|context| !context.lines.is_empty() && !context.records_recalled)
-                {
-                    conversation.recalled.clear();
-                }
+                let mut lines = context::page(&page.unwrap_or_default(), &mut conversation, &mut marks);
+                let matching = context::matches(&matches.unwrap_or_default(), &mut conversation, &mut marks);
                 lines.extend((!lines.is_empty() && !matching.is_empty()).then(|| "## For this prompt".to_owned()));
                 reply.context.extend(context::render(&[lines, matching].concat()));
             }
@@ -485,10 +461,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
 /// A subagent starts without the conversation's context, and needs only what keeps it from mistakes.
 fn brief_subagent(args: &Args, spool: Spool, project: &Project, dir: &Path) -> Result<Option<String>> {
     let wanted = Wanted {
-        projects: std::iter::once(&project.name)
-            .chain(&project.former_name)
-            .cloned()
-            .collect(),
+        project: Some(project.name.clone()),
         is_personal: project.is_personal,
         is_work_tree: project.is_work_tree,
         page: true,
@@ -496,22 +469,19 @@ fn brief_subagent(args: &Args, spool: Spool, project: &Project, dir: &Path) -> R
         prompt: None,
     };
     let late = || anyhow!("the gateway did not answer within {} s", args.timeout_seconds);
-    let mut pages = call_gateway(args, spool, Event::Subagent, wanted)?
-        .ok_or_else(late)??
-        .pages;
-    for page in &mut pages {
-        let count = page.lines.len();
-        page.lines
-            .retain(|line| ["Rules", "Traps"].contains(&line.section.as_str()));
-        // Other lines get room only after these.
-        if page.lines.len() < count {
-            page.lines_omitted = 0;
-        }
+    let recalled = call_gateway(args, spool, Event::Subagent, wanted)?.ok_or_else(late)??;
+    let mut page = recalled.page.unwrap_or_default();
+    let count = page.lines.len();
+    page.lines
+        .retain(|line| ["Rules", "Traps"].contains(&line.section.as_str()));
+    // Other lines get room only after these.
+    if page.lines.len() < count {
+        page.lines_omitted = 0;
     }
     let mut tree = WorkTree::of(dir);
     let mut marks = |line: &_| tree.as_mut().map(|tree| tree.marks(line)).unwrap_or_default();
     Ok(context::render(&context::page(
-        &pages,
+        &page,
         &mut Conversation::default(),
         &mut marks,
     )))

@@ -12,7 +12,6 @@ pub(super) const REDACTION_ADVICE: &str = "to mask credentials, an operator sets
                                            the output of `waggle policy show`, and passes that to `waggle policy apply`";
 
 #[derive(clap::Subcommand)]
-#[non_exhaustive]
 pub enum Verb {
     /// List the notes without a project that every end user can read, from before release 0.9.0. Empty in a tenant without end users.
     List(Common),

@@ -56,7 +56,7 @@ pub struct Args {
     #[arg(long, value_name = "SECONDS", default_value_t = WAIT_SECONDS)]
     wait: u32,
     /// Required with an operator key. Default: the tenant of the key.
-    #[arg(long, alias = "tenant")]
+    #[arg(long)]
     tenant_id: Option<TenantId>,
     #[command(flatten)]
     client: ClientArgs,
@@ -133,14 +133,10 @@ pub(super) fn person(client: &Client, tenant: &str, person: &Person) -> Result<V
     Ok(report)
 }
 
-/// A gateway of an earlier release has no such list.
 fn add_review(client: &Client, tenant: &str, report: &mut Value) -> Result<()> {
     let mut after = String::new();
     loop {
-        let page = match client.get(&format!("{PATH}/review?tenant_id={tenant}&after={}", percent(&after))) {
-            Err(error) if Failure::from_error(&error).exit == failure::NOT_FOUND => return Ok(()),
-            page => page?,
-        };
+        let page = client.get(&format!("{PATH}/review?tenant_id={tenant}&after={}", percent(&after)))?;
         add_lists(report, &page);
         let Some(next) = page["next"].as_str() else {
             return Ok(());

@@ -11,7 +11,6 @@ use crate::failure::Failure;
 use crate::responses::{CreatedKey, Key, KeyPage, RevokedKey, RotatedKey};
 
 #[derive(clap::Subcommand)]
-#[non_exhaustive]
 pub enum Verb {
     /// Create a key. JSON on stdout; `raw_api_key` is shown only now.
     Create(Create),
@@ -70,7 +69,7 @@ pub struct List {
 #[derive(clap::Args)]
 pub struct Revoke {
     /// The id of the key: the third part of its text.
-    #[arg(long, alias = "key-id")]
+    #[arg(long)]
     api_key_id: String,
     #[command(flatten)]
     client: ClientArgs,
@@ -83,7 +82,7 @@ pub struct Revoke {
 #[derive(clap::Args)]
 pub struct Rotate {
     /// The id of the key to replace: the third part of its text.
-    #[arg(long, alias = "key-id")]
+    #[arg(long)]
     api_key_id: String,
     /// Hours that the old key still works, at most 720; 0 expires it now.
     #[arg(long, value_name = "HOURS", default_value_t = 24, value_parser = clap::value_parser!(u32).range(0..=720))]

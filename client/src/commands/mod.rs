@@ -15,11 +15,8 @@ pub mod memory;
 pub mod migrate;
 pub mod page;
 pub mod person;
-#[doc(hidden)]
 pub mod project;
-pub mod repository;
 pub mod serve;
-#[doc(hidden)]
 pub mod source;
 pub mod transfer;
 pub mod trash;

@@ -13,8 +13,7 @@ use waggle_domain::state::curation::{DEMOTED, PINNED};
 use super::agent_hook::context::marks_of;
 use super::memory::change;
 use super::memory::summary::short_id;
-use crate::client::{Client, ClientArgs, percent};
-use crate::failure::Failure;
+use crate::client::{ClientArgs, percent};
 use crate::output::{OutputArgs, decode, print, print_error, table};
 use crate::project::Project;
 use crate::responses::{AgentContext, ContextLine, Memory};
@@ -29,18 +28,6 @@ pub enum Verb {
     Show(Show),
     /// Print the page as Markdown.
     Export(Source),
-    #[command(flatten)]
-    Edit(Change),
-    /// Keep a memory at the top of the page.
-    Pin(Line),
-    /// Let a memory compete for its place again.
-    Unpin(Line),
-}
-
-// `Verb` is released and cannot grow, so further changes of a page are added here.
-#[derive(clap::Subcommand)]
-#[non_exhaustive]
-pub enum Change {
     /// Change a line. The curator leaves it alone from then on.
     Edit(change::Edit),
     /// Make a suggestion a line of the page.
@@ -53,6 +40,10 @@ pub enum Change {
     Hide(failures::Hide),
     /// Replace a recurring failure with a trap in your own words.
     Trap(failures::Trap),
+    /// Keep a memory at the top of the page.
+    Pin(Line),
+    /// Let a memory compete for its place again.
+    Unpin(Line),
 }
 
 #[derive(clap::Args)]
@@ -101,22 +92,16 @@ pub fn run(verb: &Verb) -> Result<()> {
     match verb {
         Verb::Show(args) => show(args),
         Verb::Export(source) => export(source),
-        Verb::Edit(change) => apply(change),
         Verb::Pin(line) => set_pinned(line, true),
         Verb::Unpin(line) => set_pinned(line, false),
-    }
-}
-
-fn apply(change: &Change) -> Result<()> {
-    match change {
-        Change::Edit(args) => change::edit(args),
-        Change::Confirm(args) if args.everywhere => change_scope(&args.line, ALL, "rule"),
-        Change::Confirm(args) if args.personal => change_scope(&args.line, PERSONAL, "preference"),
-        Change::Confirm(args) => update(&args.line, &json!({"confirm": true}), "confirmed"),
-        Change::Retire(line) => update(line, &json!({"valid_to": "now"}), "retired"),
-        Change::Hide(args) => failures::hide(args),
-        Change::Trap(args) => failures::trap(args),
-        Change::Restore(line) => update(line, &json!({"reopen": true}), "restored"),
+        Verb::Edit(args) => change::edit(args),
+        Verb::Confirm(args) if args.everywhere => change_scope(&args.line, ALL),
+        Verb::Confirm(args) if args.personal => change_scope(&args.line, PERSONAL),
+        Verb::Confirm(args) => update(&args.line, &json!({"confirm": true}), "confirmed"),
+        Verb::Retire(line) => update(line, &json!({"valid_to": "now"}), "retired"),
+        Verb::Hide(args) => failures::hide(args),
+        Verb::Trap(args) => failures::trap(args),
+        Verb::Restore(line) => update(line, &json!({"reopen": true}), "restored"),
     }
 }
 
@@ -266,51 +251,16 @@ fn outcome(verb: &str, memory: &Memory) -> String {
     }
 }
 
-fn change_scope(line: &Line, project: &str, kind: &str) -> Result<()> {
+fn change_scope(line: &Line, project: &str) -> Result<()> {
     let client = line.client.public()?;
     let mut change = json!({"project": project});
     if project == PERSONAL {
         change["keep_original"] = json!(true);
     }
-    let stored = match client.post(&format!("{}/scope", path_of(&line.id)), &change) {
-        Err(error) if lacks_operation(&Failure::from_error(&error)) => store_again(&client, line, project, kind)?,
-        stored => stored?,
-    };
+    let stored = client.post(&format!("{}/scope", path_of(&line.id)), &change)?;
     let memory: Memory = decode(&stored)?;
     line.output
         .show(&stored, || format!("confirmed for every repository as {}\n", memory.id))
-}
-
-/// An older server lacks the route, and one that is being upgraded lacks the format. An unknown ID fails again in the fallback.
-fn lacks_operation(failure: &Failure) -> bool {
-    matches!(failure.code.as_deref(), Some("not_found" | "method_not_allowed")) || failure.is_about("format_version")
-}
-
-/// Before format 7, a copy has no link to its original. That stays, because peers and colleagues may not get the copy.
-fn store_again(client: &Client, line: &Line, project: &str, kind: &str) -> Result<Value> {
-    let old: Memory = decode(&client.get(&path_of(&line.id))?)?;
-    // The memory may be one clause of the sentence that the page lists.
-    let page = client.get(&format!(
-        "/api/page?project={}&include_others=true",
-        percent(&old.project)
-    ))?;
-    let page: AgentContext = decode(&page)?;
-    let listed = page.lines.iter().chain(&page.others).find(|one| one.node_id == old.id);
-    let content = listed
-        .map(|one| &one.content)
-        .filter(|whole| whole.len() > old.content.len());
-    let content = content.unwrap_or(&old.content);
-    // An erasure of the original finds the team's copy by its label.
-    let mut new = json!({"label": old.label, "content": content, "node_type": kind, "project": project});
-    if old.tags.iter().any(|tag| tag == PINNED) {
-        new["tags"] = json!([PINNED]);
-    }
-    let (stored, _) = client.tool("store_node", &new)?;
-    print_error(&format!(
-        "warning: this server cannot link the two lines until it is upgraded, so {} stays; retire it if nobody needs it",
-        old.id
-    ));
-    Ok(stored)
 }
 
 fn set_pinned(line: &Line, is_pinned: bool) -> Result<()> {

@@ -60,7 +60,6 @@ impl Restriction {
 }
 
 #[derive(clap::Subcommand)]
-#[non_exhaustive]
 pub enum Verb {
     /// List people and services, with their last use.
     List(Common),
@@ -81,7 +80,7 @@ pub enum Verb {
 #[derive(clap::Args)]
 pub struct Common {
     /// Required with an operator key. Default: the tenant of the key.
-    #[arg(long, alias = "tenant")]
+    #[arg(long)]
     tenant_id: Option<TenantId>,
     #[command(flatten)]
     client: ClientArgs,
@@ -259,10 +258,7 @@ pub fn run(verb: &Verb) -> Result<()> {
         Verb::Demote(args) => return set_promoted(&client, tenant, args, false),
         Verb::List(_) => {
             let (mut response, mut people) = list(&client, tenant)?;
-            // A gateway of an earlier release has no such route.
-            let team = client
-                .get(&format!("/api/admin/team?tenant_id={tenant}"))
-                .unwrap_or_default();
+            let team = client.get(&format!("/api/admin/team?tenant_id={tenant}"))?;
             let promoted = team["administrators"].as_array().map(Vec::as_slice).unwrap_or_default();
             for person in people.iter_mut().filter(|person| promoted.contains(&json!(person.id))) {
                 "administrator".clone_into(&mut person.kind);

@@ -1,15 +1,14 @@
 //! `waggle project`: the projects that a tenant shares, and who reads each.
 
-pub(super) mod edit;
-pub(super) mod listing;
+mod edit;
+mod list_changes;
+mod listing;
 mod members;
-
-use std::io::IsTerminal as _;
 
 use anyhow::Result;
 
 use super::person::Common;
-use super::repository::{self, Change, Describe, Names, Rename, name};
+use list_changes::{Change, Describe, Names, Rename, name};
 
 #[derive(clap::Subcommand)]
 pub enum Verb {
@@ -110,7 +109,7 @@ pub struct Confirm {
 
 pub fn run(verb: &Verb) -> Result<()> {
     match verb {
-        Verb::List(List { person: None, common }) => repository::change_and_show(common, &Change::None),
+        Verb::List(List { person: None, common }) => list_changes::change_and_show(common, &Change::None),
         Verb::List(List {
             person: Some(person),
             common,
@@ -119,29 +118,9 @@ pub fn run(verb: &Verb) -> Result<()> {
         Verb::Members(args) => members::change(args),
         Verb::Open(args) => members::open(args),
         Verb::Confirm(args) => members::confirm(args),
-        Verb::Remove(given) => repository::change_and_show(&given.common, &Change::Remove(&given.names)),
-        Verb::Finish(given) => repository::change_and_show(&given.common, &Change::Finish(&given.names)),
+        Verb::Remove(given) => list_changes::change_and_show(&given.common, &Change::Remove(&given.names)),
+        Verb::Finish(given) => list_changes::change_and_show(&given.common, &Change::Finish(&given.names)),
         Verb::Rename(given) => given.run(),
         Verb::Describe(given) => given.run(),
     }
-}
-
-/// Scripts of release 0.5.0 parse the table that its five subcommands printed.
-pub(crate) fn run_as_repository(verb: &Verb) -> Result<()> {
-    let (common, change) = match verb {
-        Verb::List(List { person: None, common }) => (common, Change::None),
-        Verb::Add(Add {
-            members: None,
-            projects,
-            ..
-        }) => (&projects.common, Change::Add(&projects.names)),
-        Verb::Remove(given) => (&given.common, Change::Remove(&given.names)),
-        Verb::Rename(given) => (&given.common, Change::Rename(given)),
-        Verb::Describe(given) => (&given.common, Change::Describe(given)),
-        _ => return run(verb),
-    };
-    if std::io::stdout().is_terminal() {
-        return run(verb);
-    }
-    repository::change_and_show_repositories(common, &change)
 }

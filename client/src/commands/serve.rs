@@ -13,9 +13,6 @@ pub struct Serve {
     /// Only stdio is served here; `waggle dev` and `waggle gateway` serve HTTP.
     #[arg(long, env = "WAGGLE_TRANSPORT", default_value = "stdio", value_parser = ["stdio", "http"])]
     transport: String,
-    // The bridge prints no banner anyway.
-    #[arg(long = "quiet", hide = true)]
-    _quiet: bool,
     #[command(flatten)]
     bridge: mcp::Args,
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Result;
+use backon::{BlockingRetryable as _, FibonacciBuilder};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use waggle_formats::vault::documents::Source;
@@ -14,7 +15,7 @@ use crate::output::{OutputArgs, cell, decode, print_error, row, table};
 
 const PAGES_AT_ONCE: usize = 200;
 /// A long import may meet a rate limit or a change of leader. It waits one second longer each time.
-const RETRIES_MAX: u64 = 5;
+const RETRIES_MAX: usize = 5;
 
 #[derive(clap::Subcommand)]
 pub enum Verb {
@@ -81,16 +82,6 @@ pub(super) struct Page {
     pub(super) status: Option<String>,
 }
 
-/// What a cluster does with documents.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Support {
-    /// Before format 8.
-    Notes,
-    Pages,
-    /// From format 9.
-    HeldText,
-}
-
 /// The routes of one source.
 pub(super) struct Sources<'a> {
     client: &'a Client,
@@ -105,18 +96,14 @@ pub(super) fn pause(time: Duration) -> Result<()> {
 }
 
 /// Each of these calls is harmless to repeat.
-fn with_retries(call: impl Fn() -> Result<Value>) -> Result<Value> {
-    for seconds in 1..=RETRIES_MAX {
-        match call() {
-            Err(error) if may_pass(&Failure::from_error(&error)) => pause(Duration::from_secs(seconds))?,
-            other => return other,
-        }
-    }
-    call()
+fn with_retries(call: impl FnMut() -> Result<Value>) -> Result<Value> {
+    let pauses = FibonacciBuilder::new().with_max_times(RETRIES_MAX);
+    call.retry(pauses).when(may_pass).call()
 }
 
-fn may_pass(failure: &Failure) -> bool {
-    matches!(failure.code.as_deref(), Some("rate_limited" | "service_unavailable"))
+fn may_pass(error: &anyhow::Error) -> bool {
+    let code = Failure::from_error(error).code;
+    matches!(code.as_deref(), Some("rate_limited" | "service_unavailable"))
 }
 
 impl<'a> Sources<'a> {
@@ -131,23 +118,9 @@ impl<'a> Sources<'a> {
         with_retries(|| self.client.post(route, &body))
     }
 
-    /// Fails if the source has a name and the cluster has no pages.
-    pub(super) fn support(&self) -> Result<Support> {
-        let error = match self.import(json!({"files": [], "dry_run": true})) {
-            Ok(response) if response["holds_text"] == true => return Ok(Support::HeldText),
-            Ok(_) => return Ok(Support::Pages),
-            Err(error) => error,
-        };
-        let failure = Failure::from_error(&error);
-        if failure.exit != failure::NOT_FOUND && !failure.is_about("format_version") {
-            return Err(error);
-        }
-        if self.source.is_named() {
-            let what = "this cluster does not have sources yet";
-            let next = "ask its operator to upgrade it, and to run `waggle cluster finalize-upgrade`";
-            return Err(Failure::new(failure::GENERAL, what).next(next).into());
-        }
-        Ok(Support::Notes)
+    /// Fails if the caller may not import into the source, before any file is read.
+    pub(super) fn check_access(&self) -> Result<()> {
+        self.import(json!({"files": [], "dry_run": true})).map(drop)
     }
 
     pub(super) fn import(&self, body: Value) -> Result<Value> {
@@ -174,7 +147,7 @@ impl<'a> Sources<'a> {
         decode(&self.list(with_folder)?)
     }
 
-    /// Some pages, at a fixed cost. Needs [`Support::HeldText`], like the following.
+    /// Some pages, at a fixed cost.
     pub(super) fn sample(&self) -> Result<Pages> {
         self.some_pages("sample=true")
     }

@@ -1,11 +1,12 @@
 //! `waggle export` and `waggle import`: whole graphs as files, streamed.
 
 use std::fs::File;
-use std::io::{self, IsTerminal as _, Write};
+use std::io::{self, IsTerminal as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 use serde_json::Value;
+use tempfile::TempPath;
 use waggle_config::limits::UPLOAD_BYTES_MAX;
 use waggle_domain::base::scope::name_key;
 
@@ -147,18 +148,15 @@ pub fn export(args: Export) -> Result<()> {
         Some(path) => {
             let path = behind_links(path)?;
             // Under another name until it is complete: an export that breaks off leaves no file that looks like one.
-            let part = part_of(&path);
+            let part = TempPath::try_from_path(part_of(&path))?;
             let mut file = create_private(&part).with_context(|| format!("write {}", part.display()))?;
-            let done = client
-                .download("/api/graph/export", &query, &mut file)
-                .and_then(|()| Ok(file.flush()?))
-                .and_then(|()| Ok(file.sync_all()?))
-                .and_then(|()| if is_empty { keep_previous(&path) } else { Ok(()) })
-                .and_then(|()| std::fs::rename(&part, &path).with_context(|| format!("write {}", path.display())));
-            if done.is_err() {
-                let _ = std::fs::remove_file(&part);
+            client.download("/api/graph/export", &query, &mut file)?;
+            file.sync_all()?;
+            if is_empty {
+                keep_previous(&path)?;
             }
-            done?;
+            part.persist(&path)
+                .with_context(|| format!("write {}", path.display()))?;
             if io::stdout().is_terminal() {
                 print(&format!("Exported to {}.\n", path.display()))?;
             }

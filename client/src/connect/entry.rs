@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::malformed::Malformed;
-use super::target::{ANY_KEY, PROMPT_ID, PROMPT_REFERENCE};
+use super::target::ANY_KEY;
 use super::{jsonc, toml};
 
 /// The name of our entry in every client.
@@ -23,8 +23,6 @@ pub(crate) enum Place {
 pub(crate) struct Entry {
     pub(crate) place: Place,
     pub(crate) value: Value,
-    /// The list at the top of the file in which earlier releases put a prompt for the key.
-    pub(crate) item: Option<&'static str>,
 }
 
 impl Place {
@@ -72,36 +70,20 @@ impl Place {
 impl Entry {
     /// The text with the entry in it.
     pub(crate) fn write(&self, text: &str) -> Result<String, Malformed> {
-        self.remove_item(&self.place.write(text, &self.value)?, None)
+        self.place.write(text, &self.value)
     }
 
     /// The text without the entry, whatever it says; `before` is how the file was before we first wrote it, if known.
     pub(crate) fn remove(&self, text: &str, before: Option<&str>) -> Result<String, Malformed> {
         let made = |path: &[&str]| before.is_none_or(|before| matches!(jsonc::get(before, path), Ok(None)));
-        self.remove_item(&self.place.remove(text, &made)?, before)
+        self.place.remove(text, &made)
     }
 
     /// The text with the entry as it is written in `before`.
     pub(crate) fn restore(&self, text: &str, before: &str) -> Result<String, Malformed> {
-        let text = match self.place {
-            Place::Json(_) => jsonc::copy(text, before, &self.place.path())?,
-            Place::Toml(outer) => toml::copy(text, before, outer, NAME)?,
-        };
-        self.remove_item(&text, Some(before))
-    }
-
-    /// The text without the prompt of an earlier release, unless something still refers to it.
-    fn remove_item(&self, text: &str, before: Option<&str>) -> Result<String, Malformed> {
-        let Some(list) = self.item.filter(|_| !text.contains(PROMPT_REFERENCE)) else {
-            return Ok(text.to_owned());
-        };
-        let found = jsonc::get(text, &[list])?.unwrap_or_default();
-        let items = found.as_array().map(Vec::as_slice).unwrap_or_default();
-        let was_made = before.is_none_or(|before| matches!(jsonc::get(before, &[list]), Ok(None)));
-        match items.iter().position(|item| item["id"] == PROMPT_ID) {
-            None => Ok(text.to_owned()),
-            Some(_) if items.len() == 1 && was_made => jsonc::remove(text, &[list]),
-            Some(index) => jsonc::remove_at(text, &[list], index),
+        match self.place {
+            Place::Json(_) => jsonc::copy(text, before, &self.place.path()),
+            Place::Toml(outer) => toml::copy(text, before, outer, NAME),
         }
     }
 

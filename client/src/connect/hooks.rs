@@ -37,7 +37,7 @@ const EVENTS: [Event; 5] = [
     Event::End,
 ];
 pub(crate) const SUBAGENT_START: &str = "SubagentStart";
-/// Hooks without this flag, such as those of release 0.1, send only prompts and answers.
+/// Hooks without this flag send only prompts and answers.
 pub(crate) const EPISODES_FLAG: &str = " --episodes";
 /// Hooks without this flag send nothing that the agent says between its calls.
 pub(crate) const EXPLANATIONS_FLAG: &str = " --explanations";
@@ -239,24 +239,6 @@ impl Hooks {
             .events()
             .filter(|(_, event)| *event != Event::End || command.contains(CURATOR_FLAG));
         wanted.map(|(name, _)| name).collect()
-    }
-
-    /// Whether the file has this command as release 0.2 or 0.3 installed it.
-    pub(crate) fn is_installed_as_before(&self, text: &str, command: &str) -> Result<bool, Malformed> {
-        let installed = self.installed(text)?;
-        if installed == vec![command; self.names_for(command).len()] {
-            return Ok(true);
-        }
-        Ok(match self.dialect {
-            Dialect::Extension(_) => installed == [command],
-            Dialect::Claude => {
-                installed == vec![command; self.names_for(command).len() - 1]
-                    && !items(text, SUBAGENT_START)?
-                        .iter()
-                        .any(|item| item.to_string().contains("agent-hook"))
-            }
-            Dialect::Gemini | Dialect::Cursor | Dialect::Copilot => false,
-        })
     }
 
     /// Our commands in a file, in the order of the events.

@@ -47,10 +47,6 @@ pub enum Reference {
     Nothing,
 }
 
-/// The id of the prompt for the key that earlier releases gave VS Code, and how an entry refers to it.
-pub(crate) const PROMPT_ID: &str = "waggle-key";
-pub(crate) const PROMPT_REFERENCE: &str = "${input:waggle-key}";
-
 /// Stands in for a key that is not known here; a check accepts any key in its place.
 pub(crate) const ANY_KEY: &str = "<the API key>";
 

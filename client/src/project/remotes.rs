@@ -4,54 +4,46 @@ use std::path::Path;
 
 use super::read;
 
-pub(super) struct Remotes {
-    pub(super) project: String,
-    /// `upstream` whatever its name, and with an SSH alias unresolved.
-    pub(super) earlier: String,
+pub(super) fn read_project(git_dir: &Path) -> Option<String> {
+    of_config(&read(&git_dir.join("config")).ok()?)
 }
 
-impl Remotes {
-    pub(super) fn read(git_dir: &Path) -> Option<Self> {
-        Self::of_config(&read(&git_dir.join("config")).ok()?)
-    }
+pub(super) fn project_of_url(url: &str) -> Option<String> {
+    of_config(&format!("[remote \"origin\"]\nurl = {}", url.lines().next()?))
+}
 
-    pub(super) fn of_url(url: &str) -> Option<Self> {
-        Self::of_config(&format!("[remote \"origin\"]\nurl = {}", url.lines().next()?))
-    }
+fn of_config(config: &str) -> Option<String> {
+    let ssh = std::env::home_dir().and_then(|home| read(&home.join(".ssh/config")).ok());
+    parse(config, &ssh.unwrap_or_default())
+}
 
-    fn of_config(config: &str) -> Option<Self> {
-        let ssh = std::env::home_dir().and_then(|home| read(&home.join(".ssh/config")).ok());
-        Self::parse(config, &ssh.unwrap_or_default())
-    }
-
-    /// Forks share their `upstream`. A repository whose name does not contain that of its upstream was made from a template.
-    fn parse(config: &str, ssh_config: &str) -> Option<Self> {
-        let (mut remotes, mut current) = (Vec::new(), None);
-        for line in config.lines().map(str::trim) {
-            if let Some(section) = line.strip_prefix('[') {
-                current = section.strip_prefix("remote ").and_then(|rest| rest.split('"').nth(1));
-            } else if let Some((name, (key, url))) = current.zip(line.split_once('='))
-                && key.trim().eq_ignore_ascii_case("url")
-            {
-                remotes.push((name, url.trim().trim_matches('"')));
-            }
+/// Forks share their `upstream`. A repository whose name does not contain that of its upstream was made from a template.
+fn parse(config: &str, ssh_config: &str) -> Option<String> {
+    let (mut remotes, mut current) = (Vec::new(), None);
+    for line in config.lines().map(str::trim) {
+        if let Some(section) = line.strip_prefix('[') {
+            current = section.strip_prefix("remote ").and_then(|rest| rest.split('"').nth(1));
+        } else if let Some((name, (key, url))) = current.zip(line.split_once('='))
+            && key.trim().eq_ignore_ascii_case("url")
+        {
+            remotes.push((name, url.trim().trim_matches('"')));
         }
-        let named = |wanted: &str| remotes.iter().find(|(name, _)| *name == wanted);
-        let (_, first) = named("upstream").or_else(|| named("origin")).or(remotes.first())?;
-        let earlier = normalise(first)?;
-        let repository = earlier.rsplit('/').next()?;
-        let is_other = |url: &&str| {
-            normalise(url).is_some_and(|name| !name.rsplit('/').next().unwrap_or_default().contains(repository))
-        };
-        let url = named("origin").map(|(_, url)| *url).filter(is_other).unwrap_or(first);
-        let name = normalise(url)?;
-        let (host, path) = name.split_once('/')?;
-        let real = host_name(ssh_config, host).filter(|_| !url.starts_with("http"));
-        let project = real
-            .and_then(|real| normalise(&format!("{real}:{path}")))
-            .unwrap_or(name);
-        Some(Self { project, earlier })
     }
+    let named = |wanted: &str| remotes.iter().find(|(name, _)| *name == wanted);
+    let (_, first) = named("upstream").or_else(|| named("origin")).or(remotes.first())?;
+    let upstream = normalise(first)?;
+    let repository = upstream.rsplit('/').next()?;
+    let is_other = |url: &&str| {
+        normalise(url).is_some_and(|name| !name.rsplit('/').next().unwrap_or_default().contains(repository))
+    };
+    let url = named("origin").map(|(_, url)| *url).filter(is_other).unwrap_or(first);
+    let name = normalise(url)?;
+    let (host, path) = name.split_once('/')?;
+    let real = host_name(ssh_config, host).filter(|_| !url.starts_with("http"));
+    let project = real
+        .and_then(|real| normalise(&format!("{real}:{path}")))
+        .unwrap_or(name);
+    Some(project)
 }
 
 /// The host behind an alias such as `work` or `github.com-work`. A real host name stays, wherever one person routes it.
@@ -163,7 +155,7 @@ mod tests {
             ("/srv/copy", "git@h.org-job:port/tides", "h.org/port/tides"),
         ] {
             let config = format!("[remote \"origin\"]\nurl = {origin}\n[remote \"upstream\"]\nurl = {upstream}\n");
-            assert_eq!(Remotes::parse(&config, ssh).unwrap().project, project, "{origin}");
+            assert_eq!(parse(&config, ssh).unwrap(), project, "{origin}");
         }
     }
 }

@@ -24,7 +24,6 @@ pub fn expiries() -> BTreeMap<String, i64> {
 
 /// What the conditions need to know of this process's HTTPS certificate, besides its expiry.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct HttpsStatus {
     /// When three quarters of its life are over. No warning comes before, because some certificates last only a day.
     pub overdue_at: Option<Millis>,

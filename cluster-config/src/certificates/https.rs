@@ -114,7 +114,7 @@ fn read_pair(files: &HttpsConfig, now: Millis) -> Result<Loaded, CertificateErro
         CertificateError::Unreadable { source, .. } => bad_certificate(source.to_string()),
         other => other,
     })?;
-    let chain = certificates_in(path, without_bom(&pem))?;
+    let chain = certificates_in(path, &pem)?;
     let (from, expires_at) = match chain.first() {
         Some(leaf) => life(&parse(path, leaf)?),
         None => return Err(bad_certificate("no certificate in PEM form".to_owned())),
@@ -130,7 +130,7 @@ fn read_pair(files: &HttpsConfig, now: Millis) -> Result<Loaded, CertificateErro
         CertificateError::Unreadable { source, .. } => bad_key(source.to_string()),
         other => other,
     })?;
-    let key = PrivateKeyDer::from_pem_slice(without_bom(&key_pem).as_bytes())
+    let key = PrivateKeyDer::from_pem_slice(key_pem.as_bytes())
         .map_err(|error| bad_key(format!("no unencrypted private key in PEM form: {error}")))?;
     let pair = CertifiedKey::from_der(chain, key, &ring_provider()).map_err(|error| match error {
         rustls::Error::InconsistentKeys(_) => CertificateError::OtherKey {
@@ -148,18 +148,14 @@ fn read_pair(files: &HttpsConfig, now: Millis) -> Result<Loaded, CertificateErro
 
 /// Reads the PEM file of the authorities that an HTTPS client trusts, and returns each certificate as DER.
 pub fn read_authorities(path: &std::path::Path) -> Result<Vec<Vec<u8>>, CertificateError> {
-    let pem = std::fs::read_to_string(path).map_err(|error| CertificateError::Malformed {
+    let pem = crate::identity::read_text(path).map_err(|error| CertificateError::Malformed {
         path: path.to_owned(),
         why: format!("cannot be read as a PEM file: {error}"),
     })?;
     let mut authorities = Vec::new();
-    for der in certificates_in(path, without_bom(&pem))? {
+    for der in certificates_in(path, &pem)? {
         parse(path, &der)?;
         authorities.push(der.to_vec());
     }
     Ok(authorities)
-}
-
-fn without_bom(pem: &str) -> &str {
-    pem.trim_start_matches('\u{feff}')
 }

@@ -69,7 +69,6 @@ fn key_of(seed: &[u8; 32]) -> Result<KeyPair, CertificateError> {
 }
 
 /// Whether a file has the authority that [`create_from_seed`] makes of this seed.
-#[doc(hidden)]
 pub fn is_from_seed(ca: &Path, seed: &[u8; 32]) -> Result<bool, CertificateError> {
     let public = key_of(seed)?.subject_public_key_info();
     for der in certificates_in(ca, &read(ca)?)? {

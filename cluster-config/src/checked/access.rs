@@ -18,7 +18,6 @@ const ALGORITHMS: [&str; 9] = [
 
 /// The certificate that a gateway presents to its clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct HttpsConfig {
     pub certificate: PathBuf,
     pub key: PathBuf,
@@ -28,7 +27,6 @@ pub struct HttpsConfig {
 
 /// The identity provider whose access tokens a gateway accepts.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct OidcConfig {
     pub issuer: String,
     /// `gateway.public_url`, without a trailing slash.
@@ -49,7 +47,6 @@ pub struct OidcConfig {
 
 /// One entry of `oidc.grants`: `GROUP -> TENANT SCOPE... [RIGHT=PATTERN...]`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Grant {
     /// None (`*`): every user.
     pub group: Option<String>,

@@ -9,7 +9,7 @@ use crate::problem::Problems;
 use crate::raw::{Raw, Value};
 
 /// The value of `embedding.model` that names the model inside the binary.
-pub const BUILTIN: &str = "builtin";
+pub(crate) const BUILTIN: &str = "builtin";
 
 /// The languages that can be stemmed. English always is.
 #[rustfmt::skip]
@@ -22,7 +22,6 @@ pub const LANGUAGES: [&str; 18] = [
 const BY_SCRIPT: [&str; 4] = ["arabic", "greek", "russian", "tamil"];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct EmbeddingConfig {
     /// Empty unless a model is configured.
     pub model: String,

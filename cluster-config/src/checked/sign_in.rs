@@ -13,7 +13,6 @@ use crate::raw::Raw;
 pub const GOOGLE: &str = "https://accounts.google.com";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SignInConfig {
     /// Redirect URIs by client ID.
     pub clients: BTreeMap<String, Vec<String>>,

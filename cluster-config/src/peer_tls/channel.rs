@@ -35,7 +35,6 @@ impl PeerTls {
     }
 
     /// The same, but while `address` fails or is slow, each connect also tries what `fallback` then holds.
-    #[doc(hidden)]
     pub fn channel_with_fallback(
         &self,
         subject: Subject,

@@ -83,7 +83,8 @@ impl Manual {
     }
 
     /// Somebody sets the wall clock, forwards or back; monotonic time does not notice.
-    pub fn set_wall(&self, wall: Millis) {
+    #[cfg(test)]
+    pub(crate) fn set_wall(&self, wall: Millis) {
         self.lock().0 = wall;
     }
 

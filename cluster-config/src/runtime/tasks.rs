@@ -43,14 +43,14 @@ pub enum OnShutdown {
 }
 
 impl Kind {
-    pub const fn on_end(self) -> OnEnd {
+    pub(crate) const fn on_end(self) -> OnEnd {
         match self {
             Self::Listener | Self::Replica | Self::Service => OnEnd::StopProcess,
             Self::Connection | Self::Job => OnEnd::Fine,
         }
     }
 
-    pub const fn on_shutdown(self) -> OnShutdown {
+    pub(crate) const fn on_shutdown(self) -> OnShutdown {
         match self {
             Self::Listener | Self::Connection | Self::Replica | Self::Service => OnShutdown::Wait,
             Self::Job => OnShutdown::Abort,

@@ -21,6 +21,10 @@ pub(super) fn erase(tx: &mut Transaction<'_>, edits: &ErasedEdits) {
     if tx.format >= FormatVersion::FIFTH {
         return super::contribution::erase(tx, &Contribution::new(edits.clone(), Vec::new(), false));
     }
+    erase_by_authors(tx, edits);
+}
+
+fn erase_by_authors(tx: &mut Transaction<'_>, edits: &ErasedEdits) {
     let id = edits.memory;
     for author in &edits.authors {
         tx.set_flag(RemovalFlag::EditorErased(id, &author.0));
@@ -136,7 +140,8 @@ pub(super) fn replay(tx: &mut Transaction<'_>, memory: &Memory) -> bool {
         claims: Vec::new(),
         ends: Vec::new(),
     };
-    erase(
+    // The restored rows have been raised, but an erasure of format 4 named no evidence, which `contribution` would need.
+    erase_by_authors(
         tx,
         &ErasedEdits {
             memory: id,

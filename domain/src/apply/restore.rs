@@ -165,7 +165,6 @@ pub fn load(tables: &mut dyn Tables, key: Key, mut row: Row) {
 }
 
 /// Writes a name from a backup, with the rows that count and expire it, which a backup lacks.
-#[doc(hidden)]
 pub fn load_peer_name(tables: &mut dyn Tables, now: Millis, name: PeerName, record: SignInRecord) {
     // Only a change that expects a version can be rejected.
     drop(super::sign_in::apply(

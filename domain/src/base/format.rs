@@ -25,13 +25,14 @@ impl FormatVersion {
     /// A memory stores the facts of its line, and a rule can be linked to a prompt or copied to another scope.
     pub const SEVENTH: Self = Self(7);
     /// A project can have members, and a rule can name any project.
-    #[doc(hidden)]
     pub const EIGHTH: Self = Self(8);
     /// A project can be renamed and finished, and a moved note stays connected to its original.
-    #[doc(hidden)]
     pub const NINTH: Self = Self(9);
     /// Approvals and quotas cover a project under each of its names, and every tenant has a trash.
     pub const TENTH: Self = Self(10);
+
+    /// The oldest format that is served. Older data is raised to it first, so only apply knows the formats below it.
+    pub const SERVED_MIN: Self = Self::NINTH;
 }
 
 impl fmt::Display for FormatVersion {
@@ -50,8 +51,7 @@ pub struct FormatRange {
 }
 
 impl FormatRange {
-    /// That of this release. `highest` is raised by the release that brings a new format; `lowest` a release later at the
-    /// earliest, so that neighbouring releases work together.
+    /// That of this release. `lowest` stays 1, because data of every format must open.
     pub const SUPPORTED: Self = Self {
         lowest: FormatVersion::FIRST,
         highest: FormatVersion::TENTH,

@@ -19,13 +19,7 @@ impl PersonId {
     /// The ID of whoever first appeared as this author. A sign-in therefore has the same ID at every site.
     pub fn derived(author: &str) -> Self {
         let digest = Sha256::digest(author);
-        Self(
-            digest
-                .iter()
-                .take(Self::DIGITS / 2)
-                .map(|byte| format!("{byte:02x}"))
-                .collect(),
-        )
+        Self(hex::encode(&digest[..Self::DIGITS / 2]))
     }
 
     pub fn as_str(&self) -> &str {

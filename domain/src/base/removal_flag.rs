@@ -35,7 +35,6 @@ use super::statement::Fingerprint;
 /// | `MovedWording` | A peer's moves | Readers of a line's writer | 9 |
 /// | `WordsErased` | Erasures by text, here or at a peer, and restores | Imports of documents | 9 |
 /// | `ErasedAfterRemoval` | A peer's erasures | Imports of documents | 9 |
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RemovalFlag<'a> {
     /// The memory, turn, link or evidence with this ID was removed.
@@ -157,28 +156,8 @@ fn hashed(first: &str, second: &str, rest: &[u8]) -> ErasedId {
 /// The released names of the flags' keys.
 impl ErasedId {
     /// Marks a memory or turn as erased on request, which no import undoes. Written from format 3 on.
-    pub fn on_request(id: impl Into<Self>) -> Self {
+    pub(crate) fn on_request(id: impl Into<Self>) -> Self {
         RemovalFlag::erased(id).key()
-    }
-
-    /// A memory that was deleted individually.
-    pub fn of_deletion(memory: MemoryId) -> Self {
-        RemovalFlag::Deleted(memory).key()
-    }
-
-    /// A turn that such a memory came from. Written from format 4 on.
-    pub fn of_deleted_source(turn: TurnId) -> Self {
-        RemovalFlag::HasDeletedPassage(turn).key()
-    }
-
-    /// A statement of one turn that an imported file gave as deleted, or with `None` all of the turn. Written from format 7 on.
-    pub fn of_imported_deletion(turn: TurnId, exact: Option<Fingerprint>) -> Self {
-        RemovalFlag::ImportedDeletion(turn, exact).key()
-    }
-
-    /// The text of a memory that was deleted individually.
-    pub fn of_statement(project_key: &str, exact: Fingerprint) -> Self {
-        RemovalFlag::StatementDeleted(project_key, exact).key()
     }
 
     /// A session of a project. A session has no ID of its own, so removal records and the trash know it by this one.
@@ -189,10 +168,5 @@ impl ErasedId {
     /// A message of a session with what it said: another text under the same name is another message.
     pub fn of_message(project_key: &str, session: &str, message: MessageId, content: Fingerprint) -> Self {
         RemovalFlag::MessageGone(project_key, session, message, content).key()
-    }
-
-    /// A message of a coding client's conversation, in whatever project and however it is masked. Written from format 5 on.
-    pub fn of_conversation_message(session: &str, message: MessageId) -> Self {
-        RemovalFlag::ConversationMessageGone(session, message).key()
     }
 }

@@ -18,7 +18,8 @@ use std::collections::BTreeMap;
 
 use crate::cluster::meta::{NodeId, NodeInfo, NodeState, Placement, Replica, ReplicaState, ShardId, ShardPlacement};
 
-pub use balance::{Health, rebalance};
+pub use balance::Health;
+pub(crate) use balance::rebalance;
 pub use membership::{Leading, Membership, Step, step, with_memberships};
 pub use node_states::{check_takers, with_node_state};
 pub use outlook::outlook;

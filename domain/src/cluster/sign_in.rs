@@ -20,7 +20,6 @@ impl SignInRecord {
 }
 
 /// The display name of another site's author. The meta shard keeps it as a record of its own kind.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerName {
     pub tenant: TenantId,

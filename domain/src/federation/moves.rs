@@ -17,7 +17,7 @@ pub struct Move {
 }
 
 impl Move {
-    pub fn has_seen(&self, revision: &RevisionId) -> bool {
+    pub(crate) fn has_seen(&self, revision: &RevisionId) -> bool {
         self.seen
             .iter()
             .any(|seen| seen.site == revision.site && seen.stamp >= revision.stamp)

@@ -14,34 +14,19 @@ pub type Rules = BTreeMap<Pattern, Share>;
 /// What a peer can store. From format 7 it is among the [`Terms`], so that its upgrade restarts the feed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Capabilities {
-    pub(crate) format: FormatVersion,
+    pub format: FormatVersion,
     /// Its rule for `.all` selects the team's lines.
-    pub(crate) has_team_rule: bool,
+    pub has_team_rule: bool,
 }
 
 impl Capabilities {
-    /// [`Terms`] is released and cannot grow, so these are entries of its `sources`. No site's name has a full stop.
-    const FORMAT: &str = ".format=";
-    const TEAM_RULE: &str = ".team-rule";
-
-    /// Formats differ for a feed only from 5 to 7.
-    pub fn new(format: u32, has_team_rule: bool) -> Self {
+    /// Those of a peer that is served. No format after 7 has changed what a feed carries, and another number would restart every
+    /// feed.
+    pub const fn current(has_team_rule: bool) -> Self {
         Self {
-            format: FormatVersion(format).clamp(FormatVersion::FIFTH, FormatVersion::SEVENTH),
+            format: FormatVersion::SEVENTH,
             has_team_rule,
         }
-    }
-
-    pub fn add_to(self, sources: &mut BTreeSet<String>) {
-        sources.insert(format!("{}{}", Self::FORMAT, self.format.0));
-        sources.extend(self.has_team_rule.then(|| Self::TEAM_RULE.to_owned()));
-    }
-
-    pub(crate) fn among(sources: &BTreeSet<String>) -> Option<Self> {
-        let format = sources
-            .iter()
-            .find_map(|entry| entry.strip_prefix(Self::FORMAT)?.parse().ok())?;
-        Some(Self::new(format, sources.contains(Self::TEAM_RULE)))
     }
 }
 
@@ -54,9 +39,47 @@ pub struct Terms {
     pub theirs: Rules,
     /// The other sites that the peer receives from directly, if it says so.
     pub sources: Option<BTreeSet<String>>,
+    pub capabilities: Option<Capabilities>,
+    /// This site's rule for `.all` selects the team's lines.
+    pub has_own_team_rule: bool,
 }
 
 impl Terms {
+    /// Logs and checkpoints have the last two fields as entries of `sources`. No site's name has a full stop.
+    const FORMAT: &str = ".format=";
+    const TEAM_RULE: &str = ".team-rule";
+    const OWN_TEAM_RULE: &str = ".own-team-rule";
+
+    /// All but the rules, as they are stored and hashed.
+    pub fn stored_sources(&self) -> Option<BTreeSet<String>> {
+        let mut entries = self.sources.clone()?;
+        if let Some(peer) = self.capabilities {
+            entries.insert(format!("{}{}", Self::FORMAT, peer.format));
+            entries.extend(peer.has_team_rule.then(|| Self::TEAM_RULE.to_owned()));
+        }
+        entries.extend(self.has_own_team_rule.then(|| Self::OWN_TEAM_RULE.to_owned()));
+        Some(entries)
+    }
+
+    /// Reads what [`Self::stored_sources`] wrote, as terms without rules.
+    pub fn of_stored_sources(entries: Option<BTreeSet<String>>) -> Self {
+        let Some(mut sources) = entries else {
+            return Self::default();
+        };
+        let has_own_team_rule = sources.remove(Self::OWN_TEAM_RULE);
+        let has_team_rule = sources.remove(Self::TEAM_RULE);
+        let entry = sources.extract_if(.., |entry| entry.starts_with(Self::FORMAT)).next();
+        let number = entry.and_then(|entry| entry.strip_prefix(Self::FORMAT)?.parse().ok());
+        Self {
+            sources: Some(sources),
+            capabilities: number.map(|number| Capabilities {
+                format: FormatVersion(number),
+                has_team_rule,
+            }),
+            has_own_team_rule,
+            ..Self::default()
+        }
+    }
     /// The `rules` of a [`Checkpoint`].
     pub fn hash(&self) -> u64 {
         let text = |rules: &Rules| {
@@ -65,7 +88,7 @@ impl Terms {
                 .map(|(pattern, share)| format!("{pattern}={}", share.bits()));
             rules.collect::<Vec<_>>().join(",")
         };
-        let sources = self.sources.iter().flatten().cloned();
+        let sources = self.stored_sources().unwrap_or_default();
         let parts: Vec<String> = [text(&self.ours), text(&self.theirs)]
             .into_iter()
             .chain(sources)
@@ -75,8 +98,7 @@ impl Terms {
 
     /// Whether the thing that a record describes crossed while it existed.
     fn carried(&self, record: &Record) -> bool {
-        let is_format_7 = self.sources.as_ref().and_then(Capabilities::among).is_some();
-        let readership = if is_format_7 && !matches!(record.key, RecordKey::Turn(_)) {
+        let readership = if self.capabilities.is_some() && !matches!(record.key, RecordKey::Turn(_)) {
             Readership::Unknown
         } else {
             Readership::Everybody
@@ -102,6 +124,7 @@ pub struct Coverage {
 pub struct Pulled {
     pub rules: Rules,
     pub sources: Option<BTreeSet<String>>,
+    pub capabilities: Option<Capabilities>,
     pub from: Checkpoint,
     /// The number of this site's records in its quarantine.
     pub refused: u32,
@@ -124,10 +147,10 @@ impl PeerView {
     /// Size of `terms`.
     pub const TERMS_MAX: usize = 16;
     /// Size of `skipped`.
-    pub const SKIPPED_MAX: usize = 1_000;
+    pub(crate) const SKIPPED_MAX: usize = 1_000;
 
     /// Whether the peer may hold what a record describes.
-    pub fn was_sent(&self, record: &Record) -> bool {
+    pub(crate) fn was_sent(&self, record: &Record) -> bool {
         self.terms.iter().any(|terms| terms.carried(record))
     }
 
@@ -191,12 +214,29 @@ pub struct Reach {
 
 impl Reach {
     /// Only this site's copy is removed.
-    pub const LOCAL: Self = Self {
+    pub(crate) const LOCAL: Self = Self {
         peers: Some(BTreeSet::new()),
         is_owed: false,
     };
 
     pub fn includes(&self, peer: &str) -> bool {
         self.peers.as_ref().is_none_or(|peers| peers.contains(peer))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn capabilities_are_stored_and_hashed_as_release_0_8_0_did() {
+        let terms = Terms {
+            sources: Some(["lima".to_owned()].into()),
+            capabilities: Some(Capabilities::current(true)),
+            has_own_team_rule: true,
+            ..Terms::default()
+        };
+        assert_eq!(terms.hash(), xxh3_64(b";;.format=7;.own-team-rule;.team-rule;lima"));
+        assert_eq!(Terms::of_stored_sources(terms.stored_sources()), terms);
     }
 }

@@ -23,7 +23,7 @@ impl RevisionId {
     }
 
     /// The id of the memory that keeps this revision of `original` visible after it lost to a concurrent edit.
-    pub fn conflict_copy(&self, original: MemoryId) -> MemoryId {
+    pub(crate) fn conflict_copy(&self, original: MemoryId) -> MemoryId {
         let parts: [&[u8]; 3] = [
             &original.bytes(),
             &self.stamp.logical.to_be_bytes(),
@@ -95,7 +95,7 @@ impl Record {
 
     /// Whether it is a tombstone that each site derives from a deleted memory. Those never cross: for a live memory, one
     /// would void every later change.
-    pub const fn is_derived_tombstone(&self) -> bool {
+    pub(crate) const fn is_derived_tombstone(&self) -> bool {
         self.is_deleted()
             && !matches!(
                 self.key,

@@ -25,7 +25,6 @@ const RESTORED_PREFIX: &str = "share_restored.";
 const ROLE_PREFIX: &str = "share_role.";
 
 /// What a peer is to this site, as far as the settings of projects go. The numbers are persisted.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OfficeRole {
     /// This site has invited it to the team, and it does not follow.
@@ -94,7 +93,6 @@ impl Sharing {
     }
 
     /// The stored rules, without decoding the projects.
-    #[doc(hidden)]
     pub fn stored_rules(policy: &Policy, peer: &str) -> impl Iterator<Item = Share> {
         let values = policy.settings.get(&format!("{PREFIX}{peer}")).into_iter().flatten();
         values.map(|(_, bits)| Share::from_bits(*bits))
@@ -227,7 +225,6 @@ impl Sharing {
         );
     }
 
-    #[doc(hidden)]
     pub fn role(&self) -> Option<OfficeRole> {
         let number = self.policy.resolve(&format!("{ROLE_PREFIX}{}", self.peer), "")?;
         [OfficeRole::Invited, OfficeRole::Branch, OfficeRole::Main]
@@ -235,7 +232,6 @@ impl Sharing {
             .find(|role| *role as i64 == number)
     }
 
-    #[doc(hidden)]
     pub fn set_role(&mut self, role: Option<OfficeRole>) {
         let setting = format!("{ROLE_PREFIX}{}", self.peer);
         self.policy
@@ -243,13 +239,11 @@ impl Sharing {
     }
 
     /// Whether the peer is an office of the same company. An office shares the team's lines, and a partner only projects.
-    #[doc(hidden)]
     pub fn is_office(&self) -> bool {
         self.role().is_some() || self.of_team().receive
     }
 
     /// The site whose branch this one is, among all peers of the tenant.
-    #[doc(hidden)]
     pub fn main_office(&self) -> Option<&str> {
         for (name, values) in &self.policy.settings {
             if let Some(peer) = name.strip_prefix(ROLE_PREFIX)
@@ -261,20 +255,17 @@ impl Sharing {
         None
     }
 
-    #[doc(hidden)]
     pub fn entries(&self) -> &Entries {
         &self.projects
     }
 
     /// Whether a restore has paused the peer, and no operator has decided about that since.
-    #[doc(hidden)]
     pub fn is_restored(&self) -> bool {
         self.policy
             .settings
             .contains_key(&format!("{RESTORED_PREFIX}{}", self.peer))
     }
 
-    #[doc(hidden)]
     pub fn forget_restore(&mut self) {
         self.policy.settings.remove(&format!("{RESTORED_PREFIX}{}", self.peer));
     }
@@ -288,7 +279,6 @@ impl Sharing {
     }
 
     /// Changes every rule but the exclusions.
-    #[doc(hidden)]
     pub fn set_transit(&mut self, transit: bool) {
         let rules = Vec::from_iter(self.rules().map(|(pattern, share)| (pattern.clone(), share)));
         for (pattern, share) in rules {
@@ -363,13 +353,11 @@ impl Sharing {
     }
 
     /// Whether a project is restricted, so that no rule applies to it.
-    #[doc(hidden)]
     pub fn excludes(&self, project: &str) -> bool {
         !self.projects.is_empty() && self.projects.access(&name_key(project)) == Access::Restricted
     }
 
     /// What the stored rules would allow for a project if it had no members.
-    #[doc(hidden)]
     pub fn by_rules(&self, project: &str) -> Share {
         let bits = self.policy.resolve(&self.setting, &namespace_of(project)).unwrap_or(0);
         // "hr/Q1 reviews" is no path and so lives in `default`, but a rule for `hr/*` still restricts it.
@@ -387,7 +375,6 @@ impl Sharing {
     }
 
     /// What the stored rules would allow for a project, or for one that they name below it, if it had no members.
-    #[doc(hidden)]
     pub fn by_rules_at(&self, project_key: &str) -> Share {
         let mut bits = self.by_rules(project_key).bits() | self.by_rules_below(project_key).bits();
         for (pattern, share) in self.rules() {
@@ -424,7 +411,6 @@ impl Sharing {
     }
 
     /// The peers that a policy has rules for.
-    #[doc(hidden)]
     pub fn peers(policy: &Policy) -> impl Iterator<Item = &str> {
         policy.settings.keys().filter_map(|name| name.strip_prefix(PREFIX))
     }

@@ -3,7 +3,7 @@
 use crate::base::id::{MemoryId, Principal};
 use crate::base::kind::{Confidence, Kind, Origin};
 use crate::base::time::{Millis, Stamp};
-use crate::graph::attributes::{extension, facts, tags::inherit};
+use crate::graph::attributes::extension;
 use crate::graph::link::Link;
 use crate::graph::memory::{Alias, Evidence, Memory};
 use crate::graph::transcript::Turn;
@@ -129,30 +129,12 @@ impl Value {
         self
     }
 
-    /// As a site before format 6 stores it.
+    /// Leaves out what a MAC from before format 7 does not cover.
     pub fn drop_extension(&mut self) {
         match self {
             Self::Memory(memory) => memory.tags = extension::visible(&memory.tags),
             Self::Attributes(attributes) => attributes.tags = extension::visible(&attributes.tags),
             _ => {}
-        }
-    }
-
-    /// Keeps the extension of `local`, which a revision lacks if a site before format 6 wrote or passed it on.
-    pub fn inherit_extension(&mut self, local: &Memory, is_peer_later: bool) {
-        match self {
-            Self::Memory(memory) => inherit(&mut memory.tags, &local.tags, is_peer_later),
-            Self::Attributes(attributes) => inherit(&mut attributes.tags, &local.tags, is_peer_later),
-            _ => {}
-        }
-    }
-
-    /// Keeps the facts of `local` in a revision from a site before format 7. `site` is this site.
-    pub fn inherit_facts(&mut self, local: &Memory, site: &str) {
-        let is_text = matches!(self, Self::Memory(_));
-        if let Some(tags) = self.tags_mut() {
-            facts::inherit(tags, local, site);
-            tags.retain(|tag| !(is_text && facts::is_sentence(tag)));
         }
     }
 
@@ -185,7 +167,7 @@ impl Value {
     }
 
     /// The site at which the thing was first written.
-    pub fn author_site(&self) -> Option<&str> {
+    pub(crate) fn author_site(&self) -> Option<&str> {
         site_of(match self {
             Self::Turn(turn) => &turn.author,
             Self::Memory(memory) => &memory.author,

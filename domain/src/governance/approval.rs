@@ -9,7 +9,7 @@ use crate::base::time::Millis;
 /// The section of the policy file.
 pub const SECTION: &str = "approvals";
 /// The flag that makes a namespace hold writes.
-pub const HOLD: &str = "approvals.hold";
+pub(crate) const HOLD: &str = "approvals.hold";
 
 /// The state of an approval. The numbers are persisted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,8 +96,8 @@ pub struct Approvals {
 impl Approvals {
     pub const PENDING_MAX: usize = 200;
     /// So that one agent cannot take every place.
-    pub const PENDING_PER_REQUESTER_MAX: usize = 50;
-    pub const ENDED_KEPT: usize = 200;
+    pub(crate) const PENDING_PER_REQUESTER_MAX: usize = 50;
+    pub(crate) const ENDED_KEPT: usize = 200;
 
     pub fn find(&self, id: u64) -> Option<&Approval> {
         self.all.iter().find(|approval| approval.id == id)

@@ -14,8 +14,8 @@ pub const RESOURCE_IDS_MAX: usize = 100;
 /// Events in one append command, and in one read between processes.
 pub const BATCH_EVENTS_MAX: usize = 250;
 /// Events that one prune command deletes.
-pub const PRUNE_EVENTS_MAX: u64 = 10_000;
-pub const RETENTION_DAYS_MAX: u32 = 36_500;
+pub(crate) const PRUNE_EVENTS_MAX: u64 = 10_000;
+pub(crate) const RETENTION_DAYS_MAX: u32 = 36_500;
 /// The event that accounts for a chain's missing start. Its `first_seq` count is the oldest event kept.
 pub const PRUNED: &str = "audit.pruned";
 

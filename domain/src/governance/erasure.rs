@@ -79,7 +79,6 @@ pub enum Target {
 }
 
 /// What an erasure by text found in one section. It travels to the sites and copies that have the section's row. From format 9.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ErasedParts {
     pub section: MemoryId,
@@ -103,7 +102,6 @@ impl ErasedParts {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Contribution {
     /// Its `authors` are empty for a session.
     pub edits: ErasedEdits,

@@ -52,32 +52,21 @@ impl Permissions {
     /// The most rules of one key or grant.
     pub const RULES_MAX: usize = 64;
 
-    /// Reads and normalises rules that a user wrote.
+    /// Reads rules such as `read=team/*`. A rule may name any project.
     pub fn parse<S: AsRef<str>>(rules: &[S]) -> Result<Self, String> {
-        Self::parse_by(rules, str::parse)
-    }
-
-    /// The same in format 8, in which a rule may name any project.
-    #[doc(hidden)]
-    pub fn parse_with_projects<S: AsRef<str>>(rules: &[S]) -> Result<Self, String> {
-        Self::parse_by(rules, Pattern::of_any_project)
-    }
-
-    fn parse_by<S: AsRef<str>>(rules: &[S], read: fn(&str) -> Result<Pattern, String>) -> Result<Self, String> {
         if !(1..=Self::RULES_MAX).contains(&rules.len()) {
             return Err(format!("{} rules; give 1 to {}", rules.len(), Self::RULES_MAX));
         }
         let mut parsed = Vec::new();
         for rule in rules {
             let (right, pattern) = split(rule.as_ref())?;
-            parsed.push((right, read(pattern)?.to_string()));
+            parsed.push((right, Pattern::of_any_project(pattern)?.to_string()));
         }
         Ok(Self::of(parsed))
     }
 
     /// Lets each rule for `.all` select the lines without a project too, by a rule for the empty name. Only a new key gets these,
     /// so that no existing one widens.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_team_lines(&self) -> Self {
         let for_team = self.rules.iter().filter(|(_, pattern)| pattern == ALL);
@@ -85,7 +74,6 @@ impl Permissions {
     }
 
     /// For each rule that names a renamed project, the same rule for its stored name. Only a new key gets these.
-    #[doc(hidden)]
     pub fn under_stored_names(&self, list: &List) -> Vec<Self> {
         let mut added = Vec::new();
         for (right, pattern) in self.rules.iter() {
@@ -101,14 +89,12 @@ impl Permissions {
     }
 
     /// [`Self::words`] without those that [`Self::with_team_lines`] has added.
-    #[doc(hidden)]
     pub fn given_words(&self) -> Vec<String> {
         let given = self.rules.iter().filter(|(_, pattern)| !pattern.is_empty());
         Self::of(given.cloned()).words()
     }
 
     /// Whether a rule names a project that has no namespace of its own.
-    #[doc(hidden)]
     pub fn names_projects(&self) -> bool {
         self.names_projects
     }
@@ -153,7 +139,6 @@ impl Permissions {
     }
 
     /// The same in a tenant whose projects have members.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_standings(mut self, standings: Option<Arc<Standings>>) -> Self {
         self.standings = standings;
@@ -161,13 +146,11 @@ impl Permissions {
     }
 
     /// `None` in a tenant without members.
-    #[doc(hidden)]
     pub fn standings(&self) -> Option<&Arc<Standings>> {
         self.standings.as_ref()
     }
 
     /// Whether any restricted project is hidden.
-    #[doc(hidden)]
     pub fn hides_restricted(&self) -> bool {
         self.standings
             .as_ref()
@@ -216,7 +199,6 @@ impl Permissions {
     }
 
     /// The part of [`Self::decide`] that depends on members.
-    #[doc(hidden)]
     pub fn as_member(&self, right: Right, project_key: &str) -> Result<(), Denial> {
         match &self.standings {
             Some(standings) => standings.decide(right, project_key),
@@ -225,7 +207,6 @@ impl Permissions {
     }
 
     /// What a reader is told who names a project that is hidden from them. Its name is no secret.
-    #[doc(hidden)]
     pub fn why_hidden(&self, project: &str) -> Option<String> {
         let name = self.standings.as_ref()?.projects().shown(project);
         Some(match self.as_member(Right::Read, &name_key(project)).err()? {
@@ -275,8 +256,7 @@ impl Permissions {
     }
 
     /// Whether `right` is granted by a rule for a project that has no namespace of its own.
-    #[doc(hidden)]
-    pub fn allows_by_name(&self, right: Right, project_key: &str) -> bool {
+    pub(crate) fn allows_by_name(&self, right: Right, project_key: &str) -> bool {
         // A rule for `hr/*` has never covered `hr/Q1 reviews`, which lives in `default`.
         let grants = |(granted, pattern): &(Right, String)| {
             (right == Right::Read || *granted == right) && covers(pattern, project_key) && is_project_name(pattern)
@@ -290,7 +270,6 @@ impl Permissions {
     }
 
     /// [`Self::allows_project`] with its reason. This is the one decision on who reads and writes a project.
-    #[doc(hidden)]
     pub fn decide(&self, right: Right, project: &str) -> Result<(), Denial> {
         let key = name_key(project);
         self.as_member(right, &key)?;
@@ -405,7 +384,7 @@ mod tests {
 
     #[test]
     fn a_rule_can_name_any_project_and_no_earlier_rule_widens() {
-        let named = |rules: &[&str]| Permissions::parse_with_projects(rules).expect("rules");
+        let named = |rules: &[&str]| Permissions::parse(rules).expect("rules");
         let key = named(&["write=People Ops", "read=R&D/*", "read=hr/*", "read=.all"]);
         for (project, before, after) in [
             ("people ops", true, true),
@@ -426,7 +405,7 @@ mod tests {
 
     #[test]
     fn bad_rules_are_refused() {
-        for rule in ["team", "admin=team", "read=", "read=a b", "read=*/a", "read=a/*/b"] {
+        for rule in ["team", "admin=team", "read=", "read=*/a", "read=a/*/b"] {
             assert!(Permissions::parse(&[rule]).is_err(), "{rule}");
         }
         assert!(Permissions::parse::<&str>(&[]).is_err());

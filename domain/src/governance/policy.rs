@@ -29,7 +29,6 @@ impl Pattern {
     }
 
     /// Like parsing, but also takes a project whose name is no namespace, such as `People Ops`. Such a pattern needs format 8.
-    #[doc(hidden)]
     pub fn of_any_project(text: &str) -> Result<Self, String> {
         text.parse().or_else(|_: String| match entry_name(text) {
             Ok(name) if text.trim().ends_with("/*") => Ok(Self(format!("{}/*", name_key(name)))),
@@ -39,7 +38,6 @@ impl Pattern {
     }
 
     /// Whether it names a project that has no namespace of its own.
-    #[doc(hidden)]
     pub fn is_project_name(&self) -> bool {
         is_project_name(&self.0)
     }
@@ -238,7 +236,7 @@ impl Policies {
     }
 
     /// The name under which a flag is set for a project, if it is set under any.
-    pub fn flagged_name<'a>(&self, setting: &str, names: &'a RuleNames) -> Option<&'a str> {
+    pub(crate) fn flagged_name<'a>(&self, setting: &str, names: &'a RuleNames) -> Option<&'a str> {
         if self.number(setting, &names.namespace) == Some(1) {
             return Some(&names.namespace);
         }

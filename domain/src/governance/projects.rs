@@ -58,11 +58,6 @@ impl Projects {
         }
     }
 
-    /// For a cluster whose format has no lists.
-    pub fn all_shared() -> Self {
-        Self::new(&Repositories::new(vec!["*".to_owned()], Vec::new()), Entries::default())
-    }
-
     pub const fn list(&self) -> &List {
         &self.list
     }
@@ -76,7 +71,7 @@ impl Projects {
     }
 
     /// Whether everybody reads and writes every project.
-    pub fn are_all_open(&self) -> bool {
+    pub(crate) fn are_all_open(&self) -> bool {
         self.entries.is_empty() && self.finished.is_empty()
     }
 

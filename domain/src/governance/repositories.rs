@@ -13,12 +13,10 @@ pub const SHARED: &str = "repositories.shared";
 pub const ALL: &str = ".all";
 /// Holds what services store without a project at the endpoint for agents. The team finds it in every
 /// project, and no end user or other site does. The name is no path, so the rules and policies of `default` apply to it.
-#[doc(hidden)]
 pub const THIS_SITE: &str = ".this site";
 
 /// A tenant's list. The default shares nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Repositories {
     /// Project names, and patterns that end in `*`.
     pub shared: Vec<String>,

@@ -28,7 +28,6 @@ const NARROWING: [&str; 2] = [FOLDER, BRANCH];
 
 /// One part of how a memory came to be. A merge keeps those of both memories.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Provenance {
     /// The sentence rules found it in a turn.
     Extracted,
@@ -52,7 +51,6 @@ pub enum Provenance {
 
 /// What a memory is for, beyond its [`Kind`]. A merge keeps those of both memories.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Category {
     /// A constraint or a requirement.
     Rule,
@@ -64,7 +62,6 @@ pub enum Category {
 
 /// A memory's place on the project page.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Placement {
     /// It competes with the other lines.
     #[default]
@@ -77,7 +74,6 @@ pub enum Placement {
 
 /// Who can read a memory, within their permissions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Audience {
     /// Its author alone.
     Author,
@@ -182,44 +178,37 @@ impl MemoryAttributes {
     }
 
     /// The path of its document.
-    #[doc(hidden)]
     pub fn document(&self) -> Option<&str> {
         self.values(DOCUMENT).max()
     }
 
     /// The same at this place of a document.
-    #[doc(hidden)]
     #[must_use]
     pub fn at_place(self, place: &SectionLocation) -> Self {
         self.extended(SECTION, &place.to_text())
     }
 
     /// Concurrent changes at two sites can leave several. [`SectionLocation::of`] chooses.
-    #[doc(hidden)]
     pub fn places(&self) -> impl Iterator<Item = SectionLocation> {
         self.values(SECTION).filter_map(SectionLocation::parse)
     }
 
     /// The same in the source of this name.
-    #[doc(hidden)]
     #[must_use]
     pub fn in_source(self, name: &str) -> Self {
         self.extended(SOURCE, name)
     }
 
-    #[doc(hidden)]
     pub fn source(&self) -> Option<&str> {
         self.values(SOURCE).max()
     }
 
     /// The same with what its page says of itself, such as "superseded".
-    #[doc(hidden)]
     #[must_use]
     pub fn with_page_status(self, status: &str) -> Self {
         self.extended(PAGE_STATUS, status)
     }
 
-    #[doc(hidden)]
     pub fn page_status(&self) -> Option<&str> {
         self.values(PAGE_STATUS).max()
     }

@@ -14,7 +14,6 @@ const VARIANT: u64 = 1 << 63;
 
 /// A part of a turn that recall leaves out. Files and the log keep the encoding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum DeletedSource {
     /// No passage is known, as when the memory was in other words.
     WholeTurn,
@@ -23,7 +22,6 @@ pub enum DeletedSource {
     /// What the importing node has read in such a range. Apply hides it from format 7 on.
     Statement(Fingerprint),
     /// The turn's ranges were stored by format 8, so nothing is extracted again. Earlier releases skip this as an unknown memory.
-    #[doc(hidden)]
     Stored,
 }
 

@@ -23,7 +23,6 @@ pub const CODING_CLIENTS: [&str; 11] = [
     "specstory",
 ];
 /// The other projects that a coding conversation names as entered.
-#[doc(hidden)]
 pub const ENTERED_PROJECTS_MAX: usize = 32;
 
 /// A shorter session ID, such as `main`, may name other conversations in other projects.
@@ -112,7 +111,6 @@ pub struct Run {
 
 /// An activity, with what the agent said after its failed calls.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ExplainedActivity {
     /// What it did.
     pub activity: Activity,

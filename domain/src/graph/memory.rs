@@ -382,7 +382,6 @@ pub struct Erased {
 
 impl Erased {
     /// The `content_hash` of a memory with this text.
-    #[doc(hidden)]
     pub fn hash_of(label: &str, content: &str) -> [u8; 16] {
         let mut hasher = xxhash_rust::xxh3::Xxh3::new();
         hasher.update(label.as_bytes());

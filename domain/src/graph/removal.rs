@@ -95,7 +95,6 @@ pub struct Removal {
 
 /// The source of a deleted memory, on its way to a copy or a peer, whose recall must leave it out too. From format 5.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct HiddenPassages {
     pub project_key: String,
     pub turn: TurnId,

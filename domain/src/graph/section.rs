@@ -8,22 +8,20 @@ use crate::base::removal_flag::RemovalFlag;
 use crate::base::scope::name_key;
 use crate::base::statement::Fingerprint;
 use crate::base::time::Millis;
-#[doc(hidden)]
 pub use crate::governance::erasure::ErasedParts;
 use crate::graph::attributes::facts::{format_time, from_letters, parse_time, to_letters};
 use crate::graph::memory::{Erased, Memory, State};
 
 /// Gives the evidence for the text of a project's own source, which therefore outlives whoever imported it.
-pub const KEEPER: &str = "system";
+pub(crate) const KEEPER: &str = "system";
 /// A shorter text may be in two sections by chance, like "None." or a template's "To be decided".
-#[doc(hidden)]
 pub const DISTINCT_BYTES_MIN: usize = 40;
 const NO_TIME: &str = "none";
 /// A unit's digest has 48 bits, so its first letters say nothing.
 const UNIT_PADDING: &str = "aaaa";
 
 /// Whether evidence is that of a project's source, at this site or another.
-pub fn is_keeper(author: &Principal) -> bool {
+pub(crate) fn is_keeper(author: &Principal) -> bool {
     let local = author.0.strip_prefix("site:").and_then(|rest| rest.split_once('/'));
     local.map_or(author.0.as_str(), |(_, name)| name) == KEEPER
 }
@@ -35,8 +33,7 @@ pub fn project_digest(project_key: &str) -> u64 {
 
 /// Whether a tombstone may be a section's. A section's first ID is derived from a name. Its later generations have no time, like those
 /// of a conversation's note.
-#[doc(hidden)]
-pub fn may_be_section(id: MemoryId, erased: &Erased) -> bool {
+pub(crate) fn may_be_section(id: MemoryId, erased: &Erased) -> bool {
     let is_later_generation = id.bytes().starts_with(&[0; 6]) && erased.scope.session_id.is_empty();
     id.uuid().get_version() == Some(uuid::Version::Sha1) || is_later_generation
 }

@@ -43,14 +43,6 @@ impl TenantRows<'_> {
     }
 }
 
-/// The name of a command that can be held.
-pub fn operation_of(command: &Command) -> Option<&'static str> {
-    match command.guards().approval {
-        guards::Approval::Held(operation) => Some(operation),
-        guards::Approval::Refused | guards::Approval::Immediate => None,
-    }
-}
-
 /// The stored memory whose text a held write may quote.
 pub(crate) fn quoted_memory(command: &Command) -> Option<MemoryId> {
     match command {

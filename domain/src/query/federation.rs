@@ -2,10 +2,8 @@
 
 pub mod admission;
 pub mod authors;
-#[doc(hidden)]
 pub mod erasures;
 pub mod feed;
-#[doc(hidden)]
 pub mod foreign;
 mod moves;
 mod readership;

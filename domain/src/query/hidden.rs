@@ -12,7 +12,6 @@ use crate::state::tables::typed::TenantRows;
 
 impl TenantRows<'_> {
     /// With the spans of memories that have returned.
-    #[doc(hidden)]
     pub fn hidden_spans(&self, turn: TurnId) -> Option<HiddenSpans> {
         match self.removal_row(RemovalKey::Hidden(turn.into()))? {
             RemovalRow::Hidden(spans) => Some(spans),
@@ -21,7 +20,6 @@ impl TenantRows<'_> {
     }
 
     /// The ranges that are hidden now, in a text of this size. A span ends when the memory or the turn that it names is back.
-    #[doc(hidden)]
     pub fn hidden_ranges(&self, turn: TurnId, turn_bytes: usize) -> Vec<Range<usize>> {
         let is_back = |id: MemoryId| {
             returned(*self, id).is_some() || self.turn_without_body(TurnId::from_bytes(id.bytes())).is_some()
@@ -49,7 +47,6 @@ impl TenantRows<'_> {
         ranges
     }
 
-    #[doc(hidden)]
     pub fn watches(&self, owner: u64) -> Watches {
         match self.removal_row(RemovalKey::Watches(owner)) {
             Some(RemovalRow::Watches(watches)) => watches,

@@ -19,7 +19,6 @@ const CONTINUATIONS_MAX: usize = 4;
 
 /// What people have decided about a memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum LineState {
     /// It was stored directly, curated or said to an application, and needs no decision.
     Plain,

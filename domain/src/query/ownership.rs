@@ -306,10 +306,9 @@ fn act_of(memory: &Memory, versions: &[Version], evidence: &Evidence) -> Act {
     }
 }
 
-/// Whether a memory stays when a session is cleared. `None` before format 5.
-pub fn outlives_session(rows: TenantRows<'_>, id: MemoryId, session: &str) -> Option<bool> {
-    let sources = Sources::read(rows, id).filter(|_| rows.format() >= FormatVersion::FIFTH)?;
-    Some(sources.outlives(&|scope, _| scope.session_id == session))
+/// Whether a memory stays when a session is cleared.
+pub fn outlives_session(rows: TenantRows<'_>, id: MemoryId, session: &str) -> bool {
+    Sources::read(rows, id).is_some_and(|sources| sources.outlives(&|scope, _| scope.session_id == session))
 }
 
 /// Whether evicting a peer removes a record's item from this site, or from format 5 from its trash.

@@ -23,13 +23,11 @@ pub enum Written {
 
 impl TenantRows<'_> {
     /// The rows of a project's sections, of one source's, or of one page's, in the order of their keys.
-    #[doc(hidden)]
     pub fn sections(&self, project_key: &str, source: Option<u64>, page: Option<u64>) -> Vec<(SectionKey, SectionRow)> {
         self.first_sections(project_digest(project_key), source, page, usize::MAX)
     }
 
     /// The same up to a limit, by the project's digest.
-    #[doc(hidden)]
     pub fn first_sections(
         &self,
         project: u64,
@@ -47,7 +45,6 @@ impl TenantRows<'_> {
     }
 
     /// The first rows of each of a source's first pages, at a fixed cost. Keys are digests, so those are spread over its folders.
-    #[doc(hidden)]
     pub fn sampled_sections(&self, project: u64, source: u64) -> impl Iterator<Item = (SectionKey, SectionRow)> {
         let key = move |page: u64, byte: u8| SectionKey {
             project,
@@ -81,7 +78,6 @@ impl TenantRows<'_> {
         all
     }
 
-    #[doc(hidden)]
     pub fn section(&self, key: SectionKey) -> Option<SectionRow> {
         match self.get(TenantKey::Section(key))? {
             Row::Section(row) => Some(*row),
@@ -90,7 +86,6 @@ impl TenantRows<'_> {
     }
 
     /// The live sections of a memory's page, in their order. Empty if it has no place.
-    #[doc(hidden)]
     pub fn page_around(&self, memory: &Memory) -> Vec<(SectionKey, SectionRow)> {
         let Some(place) = SectionLocation::of(memory) else {
             return Vec::new();
@@ -102,7 +97,6 @@ impl TenantRows<'_> {
     }
 
     /// `None` for a memory whose words are not a file's, which is as old as its last statement.
-    #[doc(hidden)]
     pub fn written(&self, memory: &Memory) -> Option<Written> {
         if !memory.attributes().is_document() {
             return None;

@@ -22,7 +22,6 @@ use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Row, TenantKey};
 
 pub use pages::pages;
-#[doc(hidden)]
 pub use pages::section_pages;
 pub(crate) use pages::walk;
 pub(crate) use screen::keeps_in_undo;

@@ -127,7 +127,6 @@ impl TenantRows<'_> {
     }
 
     /// Also true for an erasure in format 3, which left no removal record.
-    #[doc(hidden)]
     pub fn was_erased(&self, id: impl Into<ErasedId>) -> bool {
         self.has_flag(RemovalFlag::erased(id))
     }

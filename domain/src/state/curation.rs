@@ -23,8 +23,6 @@ pub const PINNED: &str = tags::PINNED;
 pub const TRAP: &str = Category::Trap.tag();
 /// The tag of a note that is derived from tool output or pasted text.
 pub const FROM_OUTPUT: &str = Provenance::ToolOutput.tag();
-/// The tag of a note whose wording is not that of the message that it cites.
-pub const MODEL_WORDED: &str = Provenance::ModelWorded.tag();
 /// Most memories, links and retirements of one command, each.
 pub const OPERATIONS_MAX: usize = 256;
 

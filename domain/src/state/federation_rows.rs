@@ -42,7 +42,7 @@ pub struct FeedState {
 }
 
 impl FeedState {
-    pub fn tracks(&self, project: &str) -> bool {
+    pub(crate) fn tracks(&self, project: &str) -> bool {
         let key = name_key(project);
         let mut by_name = Pattern::covering(&key);
         Pattern::covering(&namespace_of(project)).any(|pattern| self.tracked.contains(&pattern))

@@ -105,7 +105,7 @@ impl Counted {
 
 impl Imported {
     /// Most conflicts that an answer names.
-    pub const CONFLICTS_MAX: usize = 200;
+    pub(crate) const CONFLICTS_MAX: usize = 200;
 
     /// Notes something that was not taken over.
     pub fn conflict(&mut self, record: RecordKind, id: [u8; 16], why: ConflictReason, field: &str) {

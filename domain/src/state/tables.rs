@@ -325,14 +325,12 @@ pub trait ReadTables {
 
     /// The tenant's policy under this key, decoded together with the cluster's. The store keeps the result, so tables that lie over
     /// others should pass this call on.
-    #[doc(hidden)]
     fn policy_view(&self, key: &Key) -> Arc<PolicyView> {
         decode_policies(self, key)
     }
 }
 
 /// [`ReadTables::policy_view`] without a cache.
-#[doc(hidden)]
 pub fn decode_policies(tables: &(impl ReadTables + ?Sized), key: &Key) -> Arc<PolicyView> {
     let [tenant, cluster] = [key, &Key::Shard(ShardKey::ClusterPolicy)].map(|key| match tables.get(key) {
         Some(Row::Policy(policy)) => policy,

@@ -2,13 +2,13 @@
 
 use std::convert::Infallible;
 
+use crate::selector::Selector;
 use waggle_domain::apply::restore::{self, Replayed, Sweep};
 use waggle_domain::base::id::{LinkId, Principal};
 use waggle_domain::base::kind::Relationship;
 use waggle_domain::base::time::Stamp;
 use waggle_domain::cluster::meta::{ApiKey, KeyId, KeyScopes};
 use waggle_domain::governance::erasure::{Step, Target};
-use waggle_domain::query::erasure::select::Selector;
 use waggle_domain::query::invariant;
 use waggle_domain::state::tables::model::Model;
 use waggle_domain::state::tables::typed::TenantRows;

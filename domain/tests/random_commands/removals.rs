@@ -12,6 +12,7 @@ mod search;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::selector::Selector;
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use waggle_domain::base::format::{FormatRange, FormatVersion};
@@ -22,7 +23,6 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::federation::Action;
 use waggle_domain::governance::erasure::{Erasure, Step as ErasureStep, Target};
 use waggle_domain::graph::memory::Memory;
-use waggle_domain::query::erasure::select::Selector;
 use waggle_domain::query::invariant;
 use waggle_domain::state::clear::{Clear, ClearTarget};
 use waggle_domain::state::command::{Command, Remember, ResolveConflict, StoreLink};

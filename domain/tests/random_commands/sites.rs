@@ -124,13 +124,19 @@ impl Sites {
     fn request(&self, from: usize, to: usize) -> Pulled {
         let sharing = |peer| Sharing::new(self.rows(to).policy(), &name(peer));
         let is_source = |site: &usize| *site != from && sharing(*site).rules().any(|(_, share)| share.receive);
-        let mut sources = (0..self.models.len()).filter(is_source).map(name).collect();
-        if self.rows(from).format() >= FormatVersion::SEVENTH {
-            Capabilities::new(self.rows(to).format().0, sharing(from).has_team_rule()).add_to(&mut sources);
-        }
+        let sources = (0..self.models.len()).filter(is_source).map(name).collect();
+        // Old logs have the pulls of peers from format 5 on.
+        let capabilities = Capabilities {
+            format: self
+                .rows(to)
+                .format()
+                .clamp(FormatVersion::FIFTH, FormatVersion::SEVENTH),
+            has_team_rule: sharing(from).has_team_rule(),
+        };
         Pulled {
             rules: sharing(from).to_rules(),
             sources: Some(sources),
+            capabilities: (self.rows(from).format() >= FormatVersion::SEVENTH).then_some(capabilities),
             from: self.rows(to).peer_state(&name(from)).checkpoint,
             refused: 0,
         }
@@ -141,7 +147,8 @@ impl Sites {
         let (batch, request) = (self.read(from, to, limit), self.request(from, to));
         if self.rows(from).format() >= FormatVersion::THIRD && !request.rules.is_empty() {
             let (peer, theirs) = (name(to), Sharing::from_rules(request.rules.clone()));
-            let feed = Outbound::new(self.rows(from), &peer, Some(&theirs)).with_sources(request.sources.clone());
+            let feed = Outbound::new(self.rows(from), &peer, Some(&theirs))
+                .with_sources(request.sources.clone(), request.capabilities);
             let acknowledged = feed.resume(request.from).sequence;
             self.federate(from, to, Action::NoteRules(Some(request.rules.clone())));
             self.federate(from, to, Action::NotePull(Box::new(request)));
@@ -163,11 +170,12 @@ impl Sites {
         theirs.rules().next()?;
         let Pulled {
             sources,
+            capabilities,
             from: checkpoint,
             ..
         } = self.request(from, to);
         let feed = Outbound::new(self.rows(from), &peer, Some(&theirs))
-            .with_sources(sources)
+            .with_sources(sources, capabilities)
             .continuing(checkpoint);
         let mut records = Vec::new();
         let reached = feed.read(feed.resume(checkpoint), |record| {

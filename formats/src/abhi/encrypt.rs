@@ -12,7 +12,7 @@ use super::manifest::Manifest;
 use super::writer::Encryption;
 use super::{LINES, MAGIC, MANIFEST, crypt};
 use crate::error::ReadError;
-use crate::json::{canonical, hex};
+use crate::json::canonical;
 use crate::limits::ENCRYPTED_BYTES_MAX;
 
 /// Base64 enlarges a member, and the result must still be readable.
@@ -63,7 +63,7 @@ pub fn encrypt<R: Read + Seek, W: Write + Seek>(
         zip.write_all(&member)?;
     }
     let digest: [u8; 32] = hash.finalize().into();
-    sealed.value["content_hash"] = json!(format!("sha256:{}", hex(&digest)));
+    sealed.value["content_hash"] = json!(format!("sha256:{}", hex::encode(&digest)));
     zip.start_file(MANIFEST, options()).map_err(io::Error::other)?;
     zip.write_all(canonical(&sealed.value).as_bytes())?;
     Ok(zip.finish().map_err(io::Error::other)?.flush()?)

@@ -14,7 +14,7 @@ use super::{EDGES, LINES, MANIFEST, NODES, PUBLIC_KEY, SIGNATURE, TRANSCRIPTS, W
 use crate::check::check;
 use crate::counts::Counts;
 use crate::error::{Dangling, Place, ReadError};
-use crate::json::{self, hex};
+use crate::json::{self};
 use crate::shape::memory::{RedirectShape, TombstoneShape};
 use crate::signature::Signature;
 use crate::waggle::{ChangeLog, Changes, Importer, Loss, OURS, edge, node, transcript};
@@ -99,7 +99,7 @@ impl<R: Read + Seek> Reader<R> {
     }
 
     /// Lines of transcripts, nodes, edges and context windows.
-    pub const fn line_counts(&self) -> [u64; 4] {
+    pub(crate) const fn line_counts(&self) -> [u64; 4] {
         self.lines
     }
 
@@ -224,12 +224,12 @@ pub(super) fn hash_lines<R: Read + Seek>(
             all.update(b"\n");
         }
         let digest: [u8; 32] = own.finalize().into();
-        if hex(&digest) != member.sha256 || member.size.is_some_and(|stated| stated != size) {
+        if hex::encode(&digest) != member.sha256 || member.size.is_some_and(|stated| stated != size) {
             return Err(ReadError::Hash { what: name.to_owned() });
         }
     }
     let digest: [u8; 32] = all.finalize().into();
-    Ok((format!("sha256:{}", hex(&digest)), counts))
+    Ok((format!("sha256:{}", hex::encode(&digest)), counts))
 }
 
 fn read_signature<R: Read + Seek>(container: &mut Container<R>) -> Result<Signature, ReadError> {

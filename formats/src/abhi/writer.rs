@@ -17,7 +17,7 @@ use super::{EDGES, LINES, MAGIC, MANIFEST, NODES, PUBLIC_KEY, SCHEMA_VERSION, SI
 use crate::check::{check, name};
 use crate::counts::Counts;
 use crate::error::{ReadError, WriteError};
-use crate::json::{canonical, hex, sorted, why};
+use crate::json::{canonical, sorted, why};
 use crate::limits::{ENCRYPTED_BYTES_MAX, MANIFEST_BYTES_MAX, WINDOWS_BYTES_MAX};
 use crate::order::{Misplaced, Order};
 use crate::shape::memory::{RedirectShape, TombstoneShape};
@@ -318,7 +318,7 @@ impl<'a, W: Read + Write + Seek> Writer<'a, W> {
         }
         let digest: [u8; 32] = self.hasher.clone().finalize().into();
         let member = LINES.get(self.open).copied().unwrap_or(WINDOWS);
-        let about = json!({"encrypted": self.encryption.is_some(), "sha256": hex(&digest), "size": self.size});
+        let about = json!({"encrypted": self.encryption.is_some(), "sha256": hex::encode(&digest), "size": self.size});
         self.members.insert(member.to_owned(), about);
         Ok(())
     }

@@ -11,7 +11,7 @@ use super::{FORMAT, Header, SECTIONS, ScopeShape, Summary, VERSION};
 use crate::check::check;
 use crate::counts::Counts;
 use crate::error::{Dangling, Place, ReadError};
-use crate::json::{self, Text, hex};
+use crate::json::{self, Text};
 use crate::limits::{HEADER_BYTES_MAX, RECORD_BYTES_MAX};
 use crate::order::{Misplaced, Order};
 use crate::scanner::{Scanner, Trouble};
@@ -221,7 +221,7 @@ impl<R: Read> Reader<R> {
         self.scanner
             .peek()
             .map_err(|trouble| trouble.at(self.place("content_hash", None)))?;
-        let content_hash = format!("sha256:{}", hex(&self.scanner.hash()));
+        let content_hash = format!("sha256:{}", hex::encode(&self.scanner.hash()));
         let stated: String = self.member("content_hash")?;
         if stated != content_hash {
             return Err(ReadError::Hash {

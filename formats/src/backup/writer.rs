@@ -9,7 +9,7 @@ use waggle_domain::graph::record::Record;
 use super::{FORMAT, Header, SECTIONS, ScopeShape, Summary, VERSION};
 use crate::check::{check, name};
 use crate::error::WriteError;
-use crate::json::{Text, hex};
+use crate::json::Text;
 use crate::limits::{FILE_BYTES_MAX, HEADER_BYTES_MAX, RECORD_BYTES_MAX};
 use crate::order::{Misplaced, Order};
 use crate::shape;
@@ -103,7 +103,7 @@ impl<W: Write> Writer<W> {
         let counts = self.order.counts;
         self.member("counts", &counts)?;
         let digest: [u8; 32] = self.hasher.clone().finalize().into();
-        let content_hash = format!("sha256:{}", hex(&digest));
+        let content_hash = format!("sha256:{}", hex::encode(&digest));
         self.member("content_hash", &content_hash)?;
         let signature = sign(&content_hash);
         self.put(b"\"signature\":")?;

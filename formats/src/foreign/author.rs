@@ -18,7 +18,6 @@ const PLANS: [&str; 2] = [
 
 /// Who writes the prompts of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum PromptAuthor {
     /// A person, unless the client runs headless.
     #[default]
@@ -57,7 +56,6 @@ pub fn is_headless_entrypoint(entrypoint: &str) -> bool {
 
 /// What the first record of a Codex log says about its session. Any other log says nothing.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct LogHeader {
     /// A program or an agent started the session.
     pub is_headless: bool,

@@ -39,16 +39,6 @@ const FIELDS: [&str; 10] = [
     "metadata",
 ];
 
-/// Converts a file with memories. `importer` is only used to validate the records.
-pub fn convert_memories<R: Read + Seek>(
-    input: &mut R,
-    detected: Detected,
-    importer: &Importer,
-    out: &mut dyn Write,
-) -> Result<Skipped, ReadError> {
-    convert_memories_per_user(input, detected, importer, None, out)
-}
-
 /// The project below which each user of a mem0 export gets their own. `None` if the file has no users, or is imported as the memory of
 /// one person or end user.
 pub fn application_of_users<'a, R: Read + Seek>(
@@ -72,8 +62,10 @@ pub fn application_of_users<'a, R: Read + Seek>(
     }))
 }
 
+/// Converts a file with memories. `importer` is only used to validate the records.
+///
 /// With a `project`, a memory that has a `user_id` goes to that user's own project below it, and any other into it.
-pub fn convert_memories_per_user<R: Read + Seek>(
+pub fn convert_memories<R: Read + Seek>(
     input: &mut R,
     detected: Detected,
     importer: &Importer,
@@ -481,8 +473,7 @@ fn user_project(project: &str, user: &str) -> String {
         return format!("{project}/users/{user}");
     }
     let digest = Sha256::digest(user.as_bytes());
-    let hex: Vec<String> = digest.iter().take(16).map(|byte| format!("{byte:02x}")).collect();
-    format!("{project}/users/h.{}", hex.concat())
+    format!("{project}/users/h.{}", hex::encode(&digest[..16]))
 }
 
 fn label_of(content: &str) -> String {

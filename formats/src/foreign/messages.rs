@@ -16,7 +16,7 @@ use super::events::{Event, INTERJECTION_SUFFIX, Message, Sender, Verdict};
 use super::private::PrivateWords;
 use super::{Skipped, claude_code, id_of, string, text_of, time_of, typed_text};
 use crate::waggle::fields::derived;
-pub use convert::{convert_conversations, convert_episodes, convert_episodes_by};
+pub use convert::{convert_conversations, convert_episodes};
 
 /// How far a timestamp may lie ahead before a hand-off refuses it.
 const AHEAD_MAX: i64 = 5 * 60 * Millis::SECOND;

@@ -4,7 +4,7 @@ use std::io;
 
 use serde_json::{Value, json};
 use waggle_domain::base::kind::Role;
-use waggle_domain::graph::episode::{Activity, ExplainedActivity};
+use waggle_domain::graph::episode::ExplainedActivity;
 
 use super::activity::Collector;
 use super::events::{Sender, Verdict};
@@ -73,13 +73,8 @@ fn result(state: &Value) -> (&str, Verdict) {
     (output, Verdict::of(is_failure))
 }
 
-/// The activity in the tool parts that OpenCode's plugin passes to a hook.
-pub fn opencode_activity(parts: &[Value], directory: &str) -> Option<Activity> {
-    opencode_explained_activity(parts, directory).map(|whole| whole.activity)
-}
-
-/// As [`opencode_activity`], with the agent's words from the text parts between the calls.
-pub fn opencode_explained_activity(parts: &[Value], directory: &str) -> Option<ExplainedActivity> {
+/// The activity in the parts that OpenCode's plugin passes to a hook, with the agent's words between the calls.
+pub fn opencode_activity(parts: &[Value], directory: &str) -> Option<ExplainedActivity> {
     let mut activity = Collector::default();
     directory.clone_into(&mut activity.directory);
     for part in parts {

@@ -30,7 +30,6 @@ impl Skipped {
     }
 
     /// Whether [`Self::add`] has named anything.
-    #[doc(hidden)]
     pub const fn has_unstored(&self) -> bool {
         self.unstored > 0
     }
@@ -48,7 +47,6 @@ impl Skipped {
         count(&mut self.left_out, kind, 1);
     }
 
-    #[doc(hidden)]
     pub fn leave_out_many(&mut self, kind: &str, parts: u64) {
         count(&mut self.left_out, kind, parts);
     }

@@ -395,7 +395,7 @@ impl json::Word for ContentHash {
     }
 
     fn show(&self) -> String {
-        json::hex(&self.0)
+        hex::encode(&self.0)
     }
 }
 

@@ -84,7 +84,7 @@ pub(super) fn relation_key(relationship: &str, target: &str) -> String {
 
 /// SHA-256 in hexadecimal.
 pub(super) fn hash_of(bytes: &[u8]) -> String {
-    hex(&Sha256::digest(bytes))
+    hex::encode(&Sha256::digest(bytes))
 }
 
 /// A hash over many parts, each with its length.
@@ -98,17 +98,6 @@ impl ContentHash {
     }
 
     pub(super) fn finish(self) -> String {
-        format!("sha256:{}", hex(&self.0.finalize()))
+        format!("sha256:{}", hex::encode(&self.0.finalize()))
     }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes
-        .iter()
-        .fold(String::with_capacity(bytes.len() * 2), |mut out, byte| {
-            for nibble in [byte >> 4, byte & 15] {
-                out.push(char::from_digit(u32::from(nibble), 16).unwrap_or('0'));
-            }
-            out
-        })
 }

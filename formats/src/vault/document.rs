@@ -31,7 +31,7 @@ fn has_extension(path: &str, known: &[&str]) -> bool {
 }
 
 /// The reverse of [`document_path`].
-pub fn original_path(packed: &str) -> &str {
+pub(crate) fn original_path(packed: &str) -> &str {
     packed
         .strip_suffix(".md")
         .filter(|path| document_path(path).is_some())

@@ -15,7 +15,6 @@ use waggle_domain::base::scope::name_key;
 use waggle_domain::graph::section::{named_source, page_of, unnamed_source};
 
 pub use markdown::compact;
-#[doc(hidden)]
 pub use page::without_colours;
 pub use page::{Page, Syntax, has_words, is_converted, is_draft, is_page};
 

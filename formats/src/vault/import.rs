@@ -27,7 +27,6 @@ use crate::redaction::Redactor;
 const CHANGED_BYTES_MAX: usize = 256 << 20;
 
 /// The memories that an import has to read.
-#[doc(hidden)]
 #[derive(Default)]
 pub struct Reach {
     /// The keys of the projects that its notes are for.
@@ -97,7 +96,6 @@ impl<'a> Importer<'a> {
     }
 
     /// Takes out the files that are pages of documents, as their paths and texts. From format 8, the leader imports those.
-    #[doc(hidden)]
     pub fn take_pages(&mut self) -> Vec<(String, String)> {
         let (pages, notes): (Vec<_>, Vec<_>) = std::mem::take(&mut self.notes)
             .into_iter()
@@ -112,7 +110,6 @@ impl<'a> Importer<'a> {
     }
 
     /// The paths and texts of the files that would be stored whole, by their projects.
-    #[doc(hidden)]
     pub fn whole_files(&self) -> BTreeMap<String, Vec<(String, String)>> {
         let mut all = BTreeMap::<_, Vec<_>>::new();
         for note in self.notes.iter().filter(|note| note.layout == Layout::Freeform) {
@@ -126,7 +123,6 @@ impl<'a> Importer<'a> {
     }
 
     /// Reports some of [`Self::whole_files`] as skipped, and imports nothing of them.
-    #[doc(hidden)]
     pub fn leave_out(&mut self, paths: &BTreeSet<String>, why: &str) {
         self.notes
             .retain(|note| !paths.contains(super::original_path(&note.path)));
@@ -136,7 +132,6 @@ impl<'a> Importer<'a> {
     }
 
     /// What the files that were read must be compared with.
-    #[doc(hidden)]
     pub fn reach(&self) -> Reach {
         let mut reach = Reach::default();
         for note in &self.notes {

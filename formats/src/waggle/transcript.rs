@@ -13,7 +13,7 @@ use waggle_domain::state::handoff::{MESSAGE_ID_BYTES_MAX, Named, content_of, ide
 
 use super::fields::{self, Object, count, cut, derived, needed, text, time, uuid};
 use super::{ChangeLog, Importer, OURS};
-use crate::json::{hex, why};
+use crate::json::why;
 use crate::limits::TURN_BYTES_MAX;
 use crate::shape::transcript::{SessionShape, TurnShape};
 
@@ -35,7 +35,7 @@ pub(crate) fn to_line(turn: &Turn, message: Option<Message>, tenant: &str) -> Re
     }
     Ok(json!({
         "agent_id": turn.scope.agent_id,
-        "content_hash": hex(&digest),
+        "content_hash": hex::encode(&digest),
         "embedding_b64": "",
         "embedding_dim": 0,
         "embedding_model_id": "",

@@ -10,7 +10,6 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::audit::{Activity, BATCH_EVENTS_MAX, Chain, RESOURCE_IDS_MAX, Step};
@@ -194,10 +193,6 @@ async fn flush_or_requeue(
 
 /// Removes from `groups` what was stored.
 async fn flush(app: &App, client: &ChainClient<'_>, groups: &mut Vec<(Group, Calls)>) -> Result<(), Fault> {
-    // The log begins when the upgrade to format 2 is finalized.
-    if app.cluster.placement(client.deadline).await?.format < FormatVersion::SECOND.0 {
-        return Ok(());
-    }
     let head = loop {
         let count = groups.len().min(BATCH_EVENTS_MAX);
         let mut activities = Vec::with_capacity(count);

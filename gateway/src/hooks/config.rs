@@ -46,7 +46,6 @@ impl Hook {
 
 /// The enabled hooks, by descending priority and then in file order, or all problems of the file.
 pub(super) fn parse(text: &str) -> Result<Vec<Hook>, Vec<String>> {
-    let text = text.trim_start_matches('\u{feff}');
     let mut document: Table = toml::from_str(text).map_err(|error| vec![error.to_string()])?;
     let (mut hooks, mut problems) = (Vec::new(), Vec::new());
     let entries = match document.remove("hook") {
@@ -204,7 +203,7 @@ mod tests {
             "enabled = false",
             "priority = 5",
         ];
-        let hooks = parse(&format!("\u{feff}{}", keys.map(hook).concat())).unwrap();
+        let hooks = parse(&keys.map(hook).concat()).unwrap();
         let names: Vec<&str> = hooks.iter().map(|hook| hook.name.as_str()).collect();
         assert_eq!(names, ["hook-2", "hook-4", "hook-1"]);
         assert!(hooks[0].covers("team") && !hooks[0].covers("teams") && hooks[1].covers("teams"));

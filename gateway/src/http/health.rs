@@ -121,6 +121,9 @@ async fn ready(app: &App) -> Vec<Check> {
     let fits = placement
         .as_ref()
         .map_or(true, |placement| supported.contains(active_format(placement)));
+    let is_raised = placement
+        .as_ref()
+        .map_or(true, |placement| active_format(placement) >= FormatVersion::SERVED_MIN);
     // The placement is remembered; whether anybody can be served has to be asked.
     let placed = placement.as_ref().is_ok_and(|placement| !placement.shards.is_empty());
     let served = placed && app.cluster.reaches_a_shard().await;
@@ -142,11 +145,13 @@ async fn ready(app: &App) -> Vec<Check> {
         ),
         (
             "format_version",
-            fits,
-            if fits {
-                "this release supports that of the cluster"
-            } else {
+            fits && is_raised,
+            if !fits {
                 "the cluster uses one that this release does not support; start a release that does"
+            } else if !is_raised {
+                "the cluster's data waits to be raised to a format that is served; see `waggle status`"
+            } else {
+                "this release supports that of the cluster"
             },
         ),
         (
@@ -192,7 +197,7 @@ fn checks(all: &[Check], query: Option<&str>, degraded: Option<Vec<String>>) -> 
 }
 
 fn active_format(placement: &wire::Placement) -> FormatVersion {
-    FormatVersion(placement.format.max(FormatVersion::FIRST.0))
+    wire::format_of(placement.format)
 }
 
 async fn status(State(app): State<Arc<App>>) -> Response<Body> {

@@ -19,8 +19,6 @@ const ADMIN_BODY_BYTES_MAX: usize = 64 * 1024;
 /// The largest policy file fits, also with every quote escaped.
 const PROJECTS_BODY_BYTES_MAX: usize = 3 * waggle_config::policy_file::FILE_BYTES_MAX;
 const EXPECTED: &str = "expected_version";
-/// These operations take the last value of a repeated parameter, as they did in earlier releases.
-const LAST_VALUE_WINS: [&str; 4] = ["list_graph", "list_nodes", "list_edges", "list_turns"];
 
 pub(super) async fn read(
     app: &App,
@@ -114,7 +112,7 @@ fn query(entry: &Entry, route: &Route, uri: &Uri) -> Result<Arguments, Fault> {
         }
         match (arguments.get(&name).and_then(Value::as_str), kind) {
             (Some(earlier), Some(FieldKind::List { .. })) => text = format!("{earlier},{text}"),
-            (Some(_), _) if !LAST_VALUE_WINS.contains(&entry.name) => {
+            (Some(_), _) => {
                 let what = format!("'{}' is in the query string twice; give it once", name.escape_debug());
                 return Err(Fault::validation(&name, what));
             }
@@ -205,13 +203,11 @@ pub(crate) fn checked_request_id(field: &str, id: &str) -> Result<String, Fault>
 }
 
 #[test]
-fn only_graph_listings_take_a_repeated_parameter() {
+fn a_repeated_parameter_is_refused() {
     let parse = |name: &str| {
         let entry = registry::all().iter().find(|entry| entry.name == name).unwrap();
         query(entry, &entry.routes[0], &Uri::from_static("/?cursor=a&cursor=b")).ok()
     };
-    for name in LAST_VALUE_WINS {
-        assert_eq!(parse(name).unwrap()["cursor"], "b");
-    }
+    assert!(parse("list_nodes").is_none());
     assert!(parse("graph_diff").is_none());
 }

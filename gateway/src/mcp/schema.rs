@@ -132,7 +132,7 @@ pub(crate) fn definition(name: &str) -> Option<Tool> {
 }
 
 /// Size of a path's whole tool list as JSON. Tokens are a quarter of it, rounded up.
-pub fn tool_list_bytes(set: ToolSet) -> usize {
+pub(crate) fn tool_list_bytes(set: ToolSet) -> usize {
     serde_json::to_string(&list_tools(set, |_| true)).map_or(0, |text| text.len())
 }
 

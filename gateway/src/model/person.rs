@@ -32,7 +32,7 @@ output! {
 }
 
 impl PersonName {
-    /// `None` before format 4.
+    /// `None` for a credential that belongs to nobody.
     pub(crate) fn of(owner: &wire::PersonInfo) -> Option<Self> {
         (!owner.id.is_empty()).then(|| Self {
             id: owner.id.clone(),

@@ -39,7 +39,7 @@ enum Step {
 /// With the requests that one address may send in a minute. Where there is no number, the grant has a limit.
 const ROUTES: [(&str, &str, Step, Option<u32>); 13] = [
     ("GET", "/.well-known/oauth-authorization-server", Step::Metadata, None),
-    // Earlier releases of `waggle login` and some clients look only here.
+    // `waggle login` and some clients look only here.
     ("GET", "/.well-known/openid-configuration", Step::Metadata, None),
     // With a path in the public URL, RFC 8414 puts it after the well-known name.
     (

@@ -192,7 +192,7 @@ fn response(exchange: &Exchange<'_>, grant: &Stored<Grant>, scopes: KeyScopes) -
         "token_type": "Bearer",
         "expires_in": (until.0 - now.0).max(0) / Millis::SECOND,
         "refresh_token": server.keys.sign(tokens::REFRESH, &grant.name, grant.value.generation),
-        // Release 0.2 ends the grant at a repeat, so a client must not assume this.
+        // Other servers end the grant at a repeat, so a client must not assume this.
         "refresh_token_repeatable": true,
         "scope": scopes.words().join(" "),
     })

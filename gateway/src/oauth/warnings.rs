@@ -12,11 +12,6 @@ const PLACEMENT_TIME_MAX: Duration = Duration::from_secs(10);
 pub(crate) fn warnings(app: &App) -> Vec<String> {
     let mut all = app.warnings.get().cloned().unwrap_or_default();
     let server = app.oauth.get();
-    if server.is_some() && app.cluster.known_placement().is_some() && !app.auth.people.are_kept() {
-        all.push(
-            "nobody can sign in before the cluster has format 4; run `waggle cluster finalize-upgrade`".to_owned(),
-        );
-    }
     let of_keys = app.auth.oidc().and_then(|oidc| Some(oidc.keys.failure()?.to_string()));
     if let Some(why) = of_keys.or_else(|| server?.provider_failure.lock().clone()) {
         all.push(format!(

@@ -1,7 +1,6 @@
 //! What an application reads: text for a prompt, and whole results for a search.
 
 use serde_json::{Map, Value};
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::kind::{Kind, Role};
 use waggle_domain::graph::attributes::Provenance;
 use waggle_domain::graph::speaker;
@@ -209,12 +208,9 @@ impl Operation for ListContextTurns {
             ..Default::default()
         };
         let found = cx.send_read(request).await?;
-        // A node of an earlier release answers with the profile, whose quotes are the most that it can tell.
-        let mut turns = [found.messages, found.quotes].concat();
-        turns.dedup_by(|a, b| a.turn_id == b.turn_id);
         Ok(Reply::from(ContextTurns {
             omitted: found.lines_omitted,
-            results: turns.iter().map(of_turn).collect(),
+            results: found.messages.iter().map(of_turn).collect(),
         }))
     }
 }
@@ -376,12 +372,6 @@ impl Operation for Search {
             shows_warnings: true,
             ..Default::default()
         };
-        // A node of an earlier release would ignore the filter.
-        if !request.conditions.is_empty() {
-            cx.require_format(FormatVersion::SEVENTH).await?;
-        } else if !request.metadata.is_empty() {
-            cx.require_format(FormatVersion::FOURTH).await?;
-        }
         let mut found = ask(cx, &request, &[self.query.0]).await?;
         NodeType::retain(&self.node_types.0, &mut found);
         let result = |ranked: &wire::FusionHit| {

@@ -1,4 +1,3 @@
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::owner::is_end_user;
 use waggle_domain::base::scope::name_key;
@@ -8,7 +7,7 @@ use waggle_language::extract::first_words;
 
 use super::prelude::*;
 use super::store_node::Stored;
-use crate::legacy::former_tags::FormerTags;
+use crate::ops::former_tags::FormerTags;
 use crate::route::Call;
 
 #[derive(Deserialize, JsonSchema)]
@@ -42,12 +41,6 @@ impl Operation for ChangeScope {
             let what = "give .all, .personal, or a shared project to which you may write";
             return Err(Fault::validation("project", what));
         }
-        let format = if moves {
-            FormatVersion::EIGHTH
-        } else {
-            FormatVersion::SEVENTH
-        };
-        cx.require_format(format).await?;
         let request = wire::GetRequest {
             context: None,
             what: wire::list_request::What::Memories.into(),

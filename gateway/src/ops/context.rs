@@ -6,11 +6,9 @@ use std::time::Duration;
 use axum::body::Body;
 use http::{HeaderMap, Uri};
 use parking_lot::Mutex;
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{BadTenantId, TenantId};
 use waggle_domain::base::time::Millis;
-use waggle_domain::state::min_format::upgrade_required;
-use waggle_proto::wire::{CallContext, GetPlacementRequest, ReadPoint};
+use waggle_proto::wire::{CallContext, ReadPoint};
 
 use super::operation::Entry;
 use crate::arguments::{Arguments, Surface};
@@ -143,25 +141,6 @@ impl Context<'_> {
                 request.clone().send(client, left)
             })
             .await
-    }
-
-    /// Nodes check the format too, but one of the previous release does not know the calls that need it.
-    pub(super) async fn require_format_2(&self) -> Result<(), Fault> {
-        self.require_format(FormatVersion::SECOND).await
-    }
-
-    pub(super) async fn active_format(&self) -> Result<FormatVersion, Fault> {
-        let placement = self.send_meta(GetPlacementRequest {}).await?;
-        Ok(FormatVersion(placement.format).max(FormatVersion::FIRST))
-    }
-
-    pub(super) async fn require_format(&self, needed: FormatVersion) -> Result<(), Fault> {
-        let active = self.active_format().await?;
-        if active < needed {
-            let what = upgrade_required(needed, active).to_string();
-            return Err(Fault::validation("format_version", what));
-        }
-        Ok(())
     }
 
     pub(super) fn tenant(&self) -> &str {

@@ -4,9 +4,9 @@ use serde_json::json;
 use waggle_formats::foreign::{Conversation, Format, MessageIds, counted_role};
 
 use super::prelude::*;
-use crate::handoff::Message;
 use crate::transfer::convert::{Options, convert};
 use crate::transfer::import::blocking;
+use waggle_formats::handoff::Message;
 
 /// In base64, because a header holds only ASCII.
 const PASSPHRASE_HEADER: &str = "x-waggle-passphrase";

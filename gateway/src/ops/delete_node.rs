@@ -1,9 +1,5 @@
-use waggle_domain::base::format::FormatVersion;
-use wire::transcripts_request::{Action, Delete};
-
 use super::prelude::*;
 use super::quote::{self, Quote};
-use crate::route::Call;
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct DeleteNode {
@@ -51,9 +47,8 @@ impl Operation for DeleteNode {
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let also = self.also.map(|list| list.0).unwrap_or_default();
-        let forgets = cx.surface == Surface::Agent && has_format_8(cx).await;
+        let forgets = cx.surface == Surface::Agent;
         if !also.is_empty() && !forgets {
-            cx.require_format(FormatVersion::EIGHTH).await?;
             let what = "field 'also' is only for /mcp/agent; delete each memory with a call of its own";
             return Err(Fault::validation("also", what));
         }
@@ -67,13 +62,7 @@ impl Operation for DeleteNode {
             id: self.node_id.to_vec(),
             expected_version: self.expected_version.map(|version| version.0),
         };
-        let reply = match cx.send(request).await {
-            // An agent cannot tell the handle of a turn from that of a memory.
-            Err(fault) if fault.code == "not_found" && cx.surface == Surface::Agent && !forgets => {
-                return delete_turn(cx, self.node_id).await?.map(Reply::from).ok_or(fault);
-            }
-            reply => reply?,
-        };
+        let reply = cx.send(request).await?;
         let report = match &reply.forgotten {
             Some(forgotten) => Box::pin(super::forgotten::report(cx, forgotten, is_correction)).await,
             None => Vec::new(),
@@ -88,43 +77,4 @@ impl Operation for DeleteNode {
             receipt: reply.receipt,
         }))
     }
-}
-
-/// A deletion must work while the meta shard does not answer.
-async fn has_format_8(cx: &Context<'_>) -> bool {
-    let known = cx.app.cluster.known_placement();
-    known.is_some_and(|placement| placement.format >= FormatVersion::EIGHTH.0)
-        || cx
-            .active_format()
-            .await
-            .is_ok_and(|format| format >= FormatVersion::EIGHTH)
-}
-
-/// Before format 8, a turn goes alone.
-async fn delete_turn(cx: &Context<'_>, turn: Id) -> Result<Option<DeletedNode>, Fault> {
-    let action = Action::Delete(Delete {
-        transcript_id: turn.to_vec(),
-    });
-    // The call's own request ID already stands for the refusal.
-    let call = Call {
-        is_agent: true,
-        ..Call::new(uuid::Uuid::now_v7().to_string(), 0, cx.call.deadline, true)
-    };
-    let reply = cx
-        .app
-        .cluster
-        .call(
-            cx.caller,
-            &call,
-            wire::TranscriptsRequest {
-                context: None,
-                action: Some(action),
-            },
-        )
-        .await?;
-    Ok((!reply.transcripts.is_empty()).then(|| DeletedNode {
-        id: id(&turn.0),
-        deleted: true,
-        ..DeletedNode::default()
-    }))
 }

@@ -4,7 +4,6 @@ use waggle_domain::base::owner::{PERSONAL, person_of};
 use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::members::Access;
 use waggle_domain::governance::permissions::Right;
-use waggle_domain::governance::repositories::is_shared_name;
 
 use super::prelude::*;
 
@@ -122,10 +121,7 @@ pub(super) async fn fetch_as(
         ..wanted
     };
     let read = crate::route::Call::new(cx.call.request_id.clone(), 0, cx.call.deadline, false);
-    let mut found = cx.app.cluster.call(caller, &read, request).await?;
-    // A node of the previous release lists every project.
-    found.projects.retain(|project| is_shared_name(&project.name));
-    Ok(found)
+    cx.app.cluster.call(caller, &read, request).await
 }
 
 /// For a write that has become personal although its caller did not ask for that. It is stored, so a failure only shortens this.

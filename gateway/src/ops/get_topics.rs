@@ -73,14 +73,11 @@ fn item(topic: wire::Topic) -> Item {
         label: memory.label,
         node_type: node_type(memory.kind),
     };
-    // A node before 0.4.0 also counts the tags of extraction.
-    let listed = waggle_domain::graph::attributes::tags::listed(&topic.tags);
-    let tags = topic.tags.iter().filter(|tag| listed.contains(tag));
     let value = Topic {
         cluster_id: cluster_id.clone(),
         label,
         node_count: topic.memory_count,
-        top_tags: tags.take(TOP_TAGS_MAX).cloned().collect(),
+        top_tags: topic.tags.iter().take(TOP_TAGS_MAX).cloned().collect(),
         nodes_cut: topic.memories.len() < topic.memory_count as usize,
         nodes: topic.memories.into_iter().map(node).collect(),
     };

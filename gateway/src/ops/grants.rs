@@ -61,13 +61,8 @@ output! {
     }
 }
 
-/// Before format 4 nobody has a grant, and nodes may not know the question.
 fn authors(cx: &Context<'_>) -> Vec<String> {
-    cx.caller
-        .authors()
-        .filter(|_| cx.app.auth.people.are_kept())
-        .cloned()
-        .collect()
+    cx.caller.authors().cloned().collect()
 }
 
 impl Operation for ListGrants {
@@ -155,8 +150,6 @@ impl Operation for Invite {
                 "invitations need sign_in.mode = \"on\", and a gateway without an identity provider",
             ));
         }
-        cx.require_format(waggle_domain::base::format::FormatVersion::FOURTH)
-            .await?;
         let person = self.key.person.clone();
         let key = self.key.create(cx, false).await?.answer.complete().structured;
         let [tenant_id, key_id] = ["tenant_id", "key_id"].map(|name| key[name].as_str().unwrap_or_default().to_owned());

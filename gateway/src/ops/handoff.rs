@@ -10,8 +10,8 @@ use super::operation::ProjectUse;
 use super::placement::place;
 use super::prelude::*;
 use crate::body;
-use crate::handoff::{Malformed, Transcript, read_document};
 use crate::transfer::import::blocking;
+use waggle_formats::handoff::{Malformed, Transcript, read_document};
 
 /// The node stops this much before the call's deadline.
 const MARGIN: Duration = Duration::from_secs(2);
@@ -190,7 +190,7 @@ async fn home(cx: &Context<'_>, home_of: Option<wire::Scope>) -> Result<String, 
         .unwrap_or_default())
 }
 
-pub(super) fn to_wire(message: crate::handoff::Message) -> wire::HandoffMessage {
+pub(super) fn to_wire(message: waggle_formats::handoff::Message) -> wire::HandoffMessage {
     wire::HandoffMessage {
         role: message.role.number().into(),
         text: message.content,

@@ -1,4 +1,3 @@
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::Principal;
 use waggle_domain::cluster::meta::KeyScopes;
 use waggle_formats::abhi::Importer;
@@ -117,10 +116,6 @@ impl ImportOptions {
     pub(super) async fn import(self, cx: &Context<'_>, call: &Call, source: Source) -> Result<BackupImported, Fault> {
         if self.undelete || self.accept_unsearched {
             cx.caller.require(KeyScopes::ADMIN_WRITE)?;
-        }
-        if self.per_user {
-            // A node of an earlier release would put all users into one project.
-            cx.require_format(FormatVersion::SEVENTH).await?;
         }
         let import = Import {
             per_user: self.per_user,

@@ -1,5 +1,4 @@
 use tokio::time::Instant;
-use waggle_domain::base::format::FormatVersion;
 use waggle_formats::vault::NoteOptions;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -76,7 +75,6 @@ impl Operation for ImportFile {
                     "'documents' is for Markdown and text files, and needs 'project' and 'folder'",
                 ));
             }
-            cx.require_format(FormatVersion::SEVENTH).await?;
         }
         if !is_vault {
             return Ok(FileImported::Backup(options.import(cx, &call, source).await?).into());
@@ -104,7 +102,6 @@ impl Operation for ImportFile {
             vault_import::Options {
                 notes,
                 has_documents: self.documents,
-                has_pages: self.documents && cx.active_format().await? >= FormatVersion::EIGHTH,
             },
             options.dry_run,
         ))

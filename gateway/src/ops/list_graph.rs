@@ -1,6 +1,5 @@
 //! Lists nodes, edges and turns in id order, for programs that read a graph without exporting it.
 
-use waggle_domain::base::format::FormatVersion;
 use wire::list_request::{Order, What};
 
 use super::application::Filters;
@@ -164,8 +163,6 @@ impl Operation for FilterNodes {
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
-        // A node of an earlier release would ignore the filter.
-        cx.require_format(FormatVersion::SEVENTH).await?;
         let selection = Selection {
             filter: Some(self.filters.into_wire()),
             ..nodes(&self.nodes)

@@ -1,6 +1,5 @@
 //! Who the caller is.
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::Principal;
 use waggle_domain::cluster::people::{PeopleChange, PersonKind};
 
@@ -77,7 +76,6 @@ impl Operation for ClaimKey {
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let mut caller = cx.caller.clone();
         if caller.person().is_none() {
-            cx.require_format(FormatVersion::FOURTH).await?;
             let claim = PeopleChange::Claim(Principal(cx.principal()));
             let mut request = crate::people::change(caller.tenant.clone(), &caller.principal, claim);
             request.authors.push(cx.principal());

@@ -384,10 +384,7 @@ fn item(entry: wire::ReplayEntry) -> Item {
             archived_at: entry.archived_at.map(time),
             expires_at: None,
             original_size: entry.original_bytes,
-            // A node of the previous release sends 0, and does not compress.
-            compressed_size: Some(entry.compressed_bytes)
-                .filter(|size| *size > 0)
-                .unwrap_or(entry.original_bytes),
+            compressed_size: entry.compressed_bytes,
             span_start: only_span.map(|span| span.start),
             span_end: only_span.map(|span| span.end),
             spans: entry.spans.iter().map(|span| [span.start, span.end]).collect(),

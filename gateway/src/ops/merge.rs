@@ -43,7 +43,6 @@ pub(super) fn merge(mut replies: Vec<QueryReply>, limit: usize) -> QueryReply {
         interpreted: replies[0].interpreted.clone(),
         explain: replies[0].explain.clone(),
         read_at: replies[0].read_at,
-        is_narrowed: replies.iter().all(|reply| reply.is_narrowed),
         weak: replies.iter().all(|reply| reply.weak || reply.ranking.is_empty()),
         more: replies.iter().any(|reply| reply.more),
         warnings: distinct(replies.iter().flat_map(|reply| &reply.warnings), |warning| warning),

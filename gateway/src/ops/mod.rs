@@ -33,6 +33,7 @@ mod download;
 mod export_context_bundle;
 mod export_file;
 mod forgotten;
+mod former_tags;
 mod get_edge;
 mod get_node;
 mod get_node_history;

@@ -1,6 +1,5 @@
 //! What hooks give a coding agent: the project page, and at most three lines for a prompt.
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_domain::base::owner::person_of;
 use waggle_domain::governance::members::Access;
@@ -240,7 +239,7 @@ fn exchange_line(names: &Names<'_>, sides: &[wire::TurnHit]) -> ContextLine {
     }
 }
 
-/// An answer and its correction share a line too, because a hook of release 0.2 keeps whole lines.
+/// An answer and its correction share a line too, so that a hook which keeps whole lines never shows one without the other.
 fn thread_line(names: &Names<'_>, thread: &wire::Thread) -> Option<ContextLine> {
     let mut line = exchange_line(names, Some(thread.turns.as_slice()).filter(|turns| !turns.is_empty())?);
     let parts = Lines { names, weak: false }.thread(thread);
@@ -251,12 +250,8 @@ fn thread_line(names: &Names<'_>, thread: &wire::Thread) -> Option<ContextLine> 
 }
 
 /// The memories among the lines are audited, and count as used, so that retention spares them.
-fn reply(cx: &Context<'_>, mut context: AgentContext, lines: impl Iterator<Item = ContextLine>) -> Reply<AgentContext> {
-    context.records_recalled = cx
-        .app
-        .cluster
-        .known_placement()
-        .is_some_and(|known| known.format >= FormatVersion::FIFTH.0);
+fn reply(mut context: AgentContext, lines: impl Iterator<Item = ContextLine>) -> Reply<AgentContext> {
+    context.records_recalled = true;
     let item = |line: ContextLine| match line.node_id.parse::<uuid::Uuid>() {
         Ok(id) => Item::memory(list!(AgentContext.lines), line, id.as_bytes()),
         Err(_) => {
@@ -328,8 +323,7 @@ impl Operation for GetPage {
         let named = [found.nodes.as_slice(), &found.retired].concat();
         let mut names = cx.names_of(&named, &[&found.turns], &[]).await;
         names.keeps_line_breaks = true;
-        // A node of release 0.1 responds with its ordinary briefing.
-        let length = found.page_length.map_or(usize::MAX, |length| length as usize);
+        let length = found.page_length() as usize;
         let (shown, others) = found.nodes.split_at(length.min(found.nodes.len()));
         // Hooks show the page without handles.
         let line = |hit| {
@@ -361,7 +355,7 @@ impl Operation for GetPage {
                 .chain(cx.caller.expiry_warnings(cx.now))
                 .collect(),
         };
-        let mut reply = reply(cx, context, shown.iter().filter_map(line));
+        let mut reply = reply(context, shown.iter().filter_map(line));
         let item =
             |one: &wire::RecurringFailure| Item::turn(list!(AgentContext.failures), failure(cx, one), &one.turn_id);
         reply.answer.items.extend(failures.into_iter().map(item));
@@ -443,7 +437,7 @@ impl Operation for RecallForPrompt {
                 .collect(),
             ..AgentContext::default()
         };
-        Ok(reply(cx, context, lines.into_iter()))
+        Ok(reply(context, lines.into_iter()))
     }
 }
 
@@ -459,8 +453,6 @@ impl Operation for ShowRecalled {
             let handle = waggle_domain::base::handle::Handle::parse(&text.0).map(|handle| handle.0);
             handle.ok_or_else(|| Fault::validation("handles", "a handle is # and eight letters or digits"))
         };
-        // An earlier node would ignore `recalled_in`.
-        cx.require_format(FormatVersion::FIFTH).await?;
         let request = wire::ResolveHandlesRequest {
             context: None,
             handles: self.handles.0.iter().map(handle).collect::<Result<_, _>>()?,
@@ -477,7 +469,7 @@ impl Operation for ShowRecalled {
             let memory = memory.and_then(|hit| memory_line(cx, &names, hit, &PassageFinder::default()));
             memory.or_else(|| Some(exchange_line(&names, std::slice::from_ref(turn?))))
         };
-        let mut reply = reply(cx, AgentContext::default(), found.ids.iter().filter_map(line));
+        let mut reply = reply(AgentContext::default(), found.ids.iter().filter_map(line));
         reply.answer.counts_as_use = false;
         Ok(reply)
     }

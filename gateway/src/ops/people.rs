@@ -1,6 +1,5 @@
 //! Lists, adds, changes and removes people. Studio uses these on the public listener, and the CLI on the admin one.
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{Principal, TenantId};
 use waggle_domain::base::owner::PersonId;
 use waggle_domain::cluster::people::{self as stored, PeopleChange, PersonEdit, PersonKind};
@@ -114,7 +113,6 @@ impl From<wire::PersonInfo> for Person {
 }
 
 async fn tenant(cx: &Context<'_>) -> Result<TenantId, Fault> {
-    cx.require_format(FormatVersion::FOURTH).await?;
     if cx.entry.is_admin() {
         super::admin::erase::target(cx, "").await
     } else {

@@ -352,7 +352,6 @@ pub(super) fn lines(found: &wire::PrimeReply, rules: &[&[u8]], names: &Names<'_>
     let mut ranked = Vec::new();
     for (number, section) in found.sections.iter().enumerate() {
         for (rank, line) in section.items.iter().enumerate() {
-            // A node of the previous release sends no source for a quote.
             let text = line_of(line).unwrap_or_else(|| line.text.replace(char::is_control, " "));
             let mut item = Item::new(list!(Section.items), SectionLine::default(), &text).into_line(text);
             (item.place, item.id) = (Place::Section(number), line.memory_id.as_slice().try_into().ok());

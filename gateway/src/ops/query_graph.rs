@@ -232,10 +232,6 @@ impl Operation for QueryGraph {
         };
         let mut found = ask(cx, &request, &queries).await?;
         NodeType::retain(&self.node_types.0, &mut found);
-        if is_narrowed && !found.is_narrowed {
-            let what = "`in` and `by` work once the cluster's nodes have been upgraded; search without them";
-            return Err(Fault::validation("format_version", what));
-        }
         let has_period = found
             .interpreted
             .as_ref()

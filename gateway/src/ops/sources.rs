@@ -1,6 +1,5 @@
 //! The sources of a project's documents, and their pages.
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::cluster::meta::KeyScopes;
 use waggle_formats::vault::FILE_BYTES_MAX;
 use waggle_formats::vault::documents::SOURCE_NAME_BYTES_MAX;
@@ -166,7 +165,7 @@ output! {
         /// The batch of the trash that has the dropped sections.
         batch?: Option<u64>,
         dry_run: bool,
-        /// The cluster has data format 9, so it holds text where it cannot tell whether that was erased.
+        /// Always true: the cluster holds text where it cannot tell whether that was erased.
         holds_text?: bool,
     }
 
@@ -221,13 +220,12 @@ output! {
 }
 
 impl SourceArguments {
-    async fn into_wire(self, cx: &Context<'_>) -> Result<Option<wire::DocumentSource>, Fault> {
-        cx.require_format(FormatVersion::EIGHTH).await?;
-        Ok(Some(wire::DocumentSource {
+    fn into_wire(self) -> Option<wire::DocumentSource> {
+        Some(wire::DocumentSource {
             project: self.project.0,
             name: self.source.0,
             folder: self.folder.0,
-        }))
+        })
     }
 }
 
@@ -258,7 +256,6 @@ impl Operation for ListSources {
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
-        cx.require_format(FormatVersion::EIGHTH).await?;
         let request = wire::ListSourcesRequest {
             source: Some(wire::DocumentSource {
                 project: self.project.0,
@@ -286,7 +283,7 @@ impl Operation for ListPages {
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let request = wire::ListSourcesRequest {
-            source: self.source.into_wire(cx).await?,
+            source: self.source.into_wire(),
             lists_pages: true,
             path: self.path.map(|path| path.0).unwrap_or_default(),
             is_sample: self.sample,
@@ -328,7 +325,7 @@ impl Operation for ListSections {
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let request = wire::ListSourcesRequest {
-            source: self.source.into_wire(cx).await?,
+            source: self.source.into_wire(),
             lists_pages: true,
             page: Some(key_of("page", &self.page)?),
             ..Default::default()
@@ -356,13 +353,12 @@ impl Operation for ImportPages {
         if !self.source.source.0.trim().is_empty() {
             cx.caller.require(KeyScopes::GRAPH_READ)?;
         }
-        let holds_text = cx.active_format().await? >= FormatVersion::NINTH;
         let mut head = wire::ImportPagesRequest {
             is_whole_folder: !self.is_single_file && !self.source.folder.0.is_empty(),
             ends_folder: self.ends_folder,
             skips_takeover: self.skip_takeover,
             is_administrator: cx.caller.scopes.contains(KeyScopes::ADMIN_WRITE),
-            source: self.source.into_wire(cx).await?,
+            source: self.source.into_wire(),
             missing: keys_of("missing", self.missing)?,
             modified_at: self.modified_at.map(|at| at.0),
             batch: self.batch.map(|batch| batch.0.into()),
@@ -423,7 +419,7 @@ impl Operation for ImportPages {
             pages,
             batch: reply.batch,
             dry_run: self.dry_run,
-            holds_text,
+            holds_text: true,
         }))
     }
 }
@@ -437,7 +433,7 @@ impl Operation for RemovePages {
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let request = wire::RemovePagesRequest {
             context: None,
-            source: self.source.into_wire(cx).await?,
+            source: self.source.into_wire(),
             pages: keys_of("pages", self.pages)?,
             batch: self.batch.map(|batch| batch.0.into()),
         };

@@ -6,7 +6,7 @@ use waggle_domain::graph::attributes::MemoryAttributes;
 use super::prelude::*;
 use super::quote::{self, KEEP_OUT, LACKS_REQUEST, Quote, WORDS_HIDDEN};
 use super::related_lines::{self, RelatedLine};
-use crate::legacy::former_tags::FormerTags;
+use crate::ops::former_tags::FormerTags;
 
 const NOTHING_SUPERSEDED: &str =
     "nothing was superseded: those IDs are of this memory, of replaced ones, or of turns without a rule";
@@ -94,10 +94,6 @@ impl Operation for StoreNode {
         let (label, content) = (not_blank("label", self.label.0)?, not_blank("content", self.content.0)?);
         let (valid_from, valid_to) = self.validity.bounds()?;
         let supersedes = self.supersedes.map(|list| list.0).unwrap_or_default();
-        if self.transcript.is_some() || !supersedes.is_empty() {
-            // A node of the previous release would drop the field.
-            cx.require_format_2().await?;
-        }
         let mut attributes = self.node_type.attributes().on_branch(self.branch.0.trim());
         if let Some(start) = valid_from {
             attributes = attributes.with_utc_offset(Millis(start), cx.utc_offset_minutes);

@@ -90,8 +90,6 @@ impl TrashSelection {
         action: Action,
         (limit, with_texts): (u32, bool),
     ) -> Result<wire::TrashReply, Fault> {
-        cx.require_format(waggle_domain::base::format::FormatVersion::FOURTH)
-            .await?;
         let id = self.id.map(|id| uuid::Uuid::try_parse(&id.0)).transpose();
         let after = hex::decode(self.after.map(|after| after.0).unwrap_or_default());
         cx.send(wire::TrashRequest {

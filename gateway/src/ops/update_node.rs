@@ -1,4 +1,3 @@
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::state::command::UpdateMemory;
 use waggle_domain::state::import::check;
 
@@ -6,7 +5,7 @@ use super::prelude::*;
 use super::quote::{self, KEEP_OUT, LACKS_REQUEST, Quote, WORDS_HIDDEN};
 use super::related_lines::{self, RelatedLine};
 use super::store_node::{Validity, not_blank};
-use crate::legacy::former_tags::FormerTags;
+use crate::ops::former_tags::FormerTags;
 
 const REPLACED: &str = "nothing was changed, because that memory has been replaced. If your text should hold instead of its \
                         successor's, update the successor.";
@@ -62,11 +61,8 @@ impl Operation for UpdateNode {
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let (valid_from, mut valid_to) = self.validity.bounds()?;
-        if self.reopen {
-            if valid_to.replace(UpdateMemory::NO_END.0).is_some() {
-                return Err(Fault::validation("reopen", "give either reopen or valid_to"));
-            }
-            cx.require_format(FormatVersion::THIRD).await?;
+        if self.reopen && valid_to.replace(UpdateMemory::NO_END.0).is_some() {
+            return Err(Fault::validation("reopen", "give either reopen or valid_to"));
         }
         if self.confirm && valid_to.is_some() {
             return Err(Fault::validation("confirm", "give it without valid_to and reopen"));

@@ -29,8 +29,8 @@ pub(crate) struct FileName {
 }
 
 impl Cluster {
-    /// Hands a file to a node, and says to which. None: the nodes are of a release that keeps none.
-    pub(crate) async fn keep_file(&self, name: &FileName, path: &Path) -> Result<Option<NodeId>, Fault> {
+    /// Hands a file to a node, and says to which.
+    pub(crate) async fn keep_file(&self, name: &FileName, path: &Path) -> Result<NodeId, Fault> {
         let deadline = Instant::now() + TRANSFER_TIME_MAX;
         let mut nodes = self.nodes.all();
         let turn = self.round_robin.fetch_add(1, Ordering::Relaxed);
@@ -49,8 +49,7 @@ impl Cluster {
             let mut client = TransferServiceClient::new(channel);
             let kept = tokio::time::timeout_at(deadline, client.keep_file(pieces(file, name.clone()))).await;
             match kept {
-                Ok(Ok(_)) => return Ok(Some(node)),
-                Ok(Err(status)) if status.code() == Code::Unimplemented => return Ok(None),
+                Ok(Ok(_)) => return Ok(node),
                 Ok(Err(status)) => last = Some(status),
                 Err(_) => break,
             }

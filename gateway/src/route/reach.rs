@@ -53,12 +53,7 @@ impl Cluster {
             let placement = self.placement(Instant::now() + PROBE_TIMEOUT).await.ok();
             let probes = self.nodes.all().into_iter();
             let probes = probes.map(|(node, channel)| probe(self.channel_to(node).unwrap_or(channel)));
-            let mut statuses = Vec::new();
-            for result in futures::future::join_all(probes).await {
-                if let HealthProbe::Responded(Some(status)) = result {
-                    statuses.push(*status);
-                }
-            }
+            let statuses = Vec::from_iter(futures::future::join_all(probes).await.into_iter().flatten());
             Quorum::of(placement.as_deref(), &statuses)
         })
         .await
@@ -105,10 +100,9 @@ impl Cluster {
         let mut found = None;
         while let Some(result) = responses.next().await {
             match result {
-                HealthProbe::Unreachable => {}
-                // A node that does not implement the status RPC is assumed to match.
-                HealthProbe::Responded(status) if status.as_deref().is_none_or(&predicate) => return Some(true),
-                HealthProbe::Responded(_) => found = Some(false),
+                None => {}
+                Some(status) if predicate(&status) => return Some(true),
+                Some(_) => found = Some(false),
             }
         }
         found
@@ -128,18 +122,10 @@ async fn cached<T: Copy>(cache: &Mutex<Option<(Instant, T)>>, compute: impl Futu
     result
 }
 
-enum HealthProbe {
-    Unreachable,
-    /// `None` if the node does not implement the status RPC.
-    Responded(Option<Box<wire::NodeStatusReply>>),
-}
-
-async fn probe(channel: NodeChannel) -> HealthProbe {
+/// `None` if the node is unreachable.
+async fn probe(channel: NodeChannel) -> Option<wire::NodeStatusReply> {
     let mut client = MetaServiceClient::new(channel);
     let request = timed(wire::NodeStatusRequest {}, PROBE_TIMEOUT);
-    match tokio::time::timeout(PROBE_TIMEOUT, client.node_status(request)).await {
-        Ok(Ok(status)) => HealthProbe::Responded(Some(Box::new(status.into_inner()))),
-        Ok(Err(status)) if status.code() == tonic::Code::Unimplemented => HealthProbe::Responded(None),
-        Ok(Err(_)) | Err(_) => HealthProbe::Unreachable,
-    }
+    let answered = tokio::time::timeout(PROBE_TIMEOUT, client.node_status(request)).await;
+    Some(answered.ok()?.ok()?.into_inner())
 }

@@ -4,11 +4,10 @@ use std::future::Future;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use tonic::{Code, Response, Status};
+use tonic::{Response, Status};
 use waggle_domain::cluster::meta::NodeId;
 use waggle_proto::wire;
 use waggle_proto::wire::health_service_client::HealthServiceClient;
-use waggle_proto::wire::meta_service_client::MetaServiceClient;
 
 use super::{ATTEMPTS_MAX, Cluster, META_DEADLINE, NodeChannel, RetryDecision, STATUS_TIME_MAX, backoff, timed};
 use crate::fault::Fault;
@@ -82,12 +81,9 @@ impl Cluster {
     pub(crate) async fn verify(&self, shard: u32, patience: Duration) -> Result<Vec<Digest>, Fault> {
         let begun = self.at_leader(shard, |channel, left| async move {
             let request = timed(wire::BeginVerificationRequest { shard }, left);
-            match HealthServiceClient::new(channel).begin_verification(request).await {
-                Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
-                reply => Ok(reply?.map(|reply| Some(reply.log_index))),
-            }
+            HealthServiceClient::new(channel).begin_verification(request).await
         });
-        let log_index = begun.await?;
+        let log_index = begun.await?.log_index;
         let placement = self.placement(Instant::now() + META_DEADLINE).await?;
         let replicas = placement.shards.iter().find(|known| known.shard == shard);
         let asked = replicas
@@ -104,7 +100,7 @@ impl Cluster {
                     ..Default::default()
                 };
                 let (log_index, found) = match found {
-                    Ok(Ok(found)) => found,
+                    Ok(Ok(found)) => (log_index, found),
                     Ok(Err(status)) => (0, problem(status.message())),
                     Err(_) => (
                         0,
@@ -137,39 +133,16 @@ impl Cluster {
     }
 }
 
-/// Waits for one replica. A node of an earlier release, and any replica that such a node leads, hashes the rows that it has now.
-async fn digest(
-    channel: NodeChannel,
-    shard: u32,
-    log_index: Option<u64>,
-) -> Result<(u64, wire::GetVerificationReply), Status> {
-    let mut client = HealthServiceClient::new(channel.clone());
-    if let Some(log_index) = log_index {
-        loop {
-            let asked = client.get_verification(wire::GetVerificationRequest { shard, log_index });
-            let reply = tokio::time::timeout(2 * META_DEADLINE, asked).await;
-            match reply
-                .map_err(|_| Status::unavailable("it did not respond in time"))?
-                .map(Response::into_inner)
-            {
-                Ok(reply) if reply.digest.is_empty() && reply.problem.is_empty() => {}
-                Ok(reply) => return Ok((log_index, reply)),
-                Err(status) if status.code() == Code::Unimplemented => break,
-                Err(status) => return Err(status),
-            }
+/// Waits for one replica.
+async fn digest(channel: NodeChannel, shard: u32, log_index: u64) -> Result<wire::GetVerificationReply, Status> {
+    let mut client = HealthServiceClient::new(channel);
+    loop {
+        let asked = client.get_verification(wire::GetVerificationRequest { shard, log_index });
+        let answered = tokio::time::timeout(2 * META_DEADLINE, asked).await;
+        let response = answered.map_err(|_| Status::unavailable("it did not respond in time"))?;
+        let reply = response?.into_inner();
+        if !reply.digest.is_empty() || !reply.problem.is_empty() {
+            return Ok(reply);
         }
     }
-    let request = wire::ShardDigestRequest {
-        shard,
-        applied_index_min: log_index.unwrap_or(0),
-    };
-    let reply = MetaServiceClient::new(channel)
-        .shard_digest(request)
-        .await?
-        .into_inner();
-    let found = wire::GetVerificationReply {
-        digest: reply.digest,
-        ..Default::default()
-    };
-    Ok((reply.applied_index, found))
 }

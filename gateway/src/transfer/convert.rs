@@ -12,7 +12,7 @@ use waggle_formats::text;
 
 use super::source::Source;
 use crate::fault::Fault;
-use crate::handoff::{Ignored, Message, read_message};
+use waggle_formats::handoff::{Ignored, Message, read_message};
 
 /// Of the decoded text, and of what it is converted to.
 const BYTES_MAX: u64 = 32 << 20;
@@ -166,12 +166,13 @@ fn convert_text(
         ..Conversion::default()
     };
     if detected.format.is_conversation() {
-        let convert = if options.episodes {
-            foreign::convert_episodes
-        } else {
-            foreign::convert_conversations
-        };
-        let ((conversations, skipped), lines) = buffered(|out| convert(&mut text, detected, now, out))?;
+        let ((conversations, skipped), lines) = buffered(|out| {
+            if options.episodes {
+                foreign::convert_episodes(&mut text, detected, now, out, foreign::PromptAuthor::Detected)
+            } else {
+                foreign::convert_conversations(&mut text, detected, now, out)
+            }
+        })?;
         conversion.skipped.push(skipped);
         let mut lines = Cursor::new(lines);
         for conversation in conversations {
@@ -197,7 +198,7 @@ fn convert_text(
             foreign::application_of_users(&mut text, detected, Some(&options.project)).map_err(unreadable)?;
         conversion.has_users = application.is_some();
         let (skipped, backup) =
-            buffered(|out| foreign::convert_memories_per_user(&mut text, detected, &importer, application, out))?;
+            buffered(|out| foreign::convert_memories(&mut text, detected, &importer, application, out))?;
         conversion.skipped.push(skipped);
         conversion.file = Some(("backup", backup));
     }

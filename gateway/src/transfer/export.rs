@@ -48,7 +48,7 @@ pub(crate) struct Incoming {
     last: bool,
 }
 
-/// Asks the node for the records of an export. With a selection, it reads only those items, unless it is of an earlier release.
+/// Asks the node for the records of an export. With a selection, it reads only those items.
 pub(crate) async fn open(
     app: &App,
     caller: &Caller,

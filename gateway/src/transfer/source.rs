@@ -16,8 +16,7 @@ const TEXT_BYTES_MAX: usize = 64 * 1024 * 1024;
 #[derive(Clone, Debug)]
 pub(crate) enum Source {
     Inline(Bytes),
-    /// Without a key, a file that a gateway of the previous release stored unencrypted.
-    File(PathBuf, Option<FileKey>),
+    File(PathBuf, FileKey),
 }
 
 pub(crate) trait ReadSeek: Read + Seek {}
@@ -29,11 +28,10 @@ impl Source {
     pub(crate) fn open(&self) -> Result<Box<dyn ReadSeek>, Fault> {
         match self {
             Self::Inline(bytes) => Ok(Box::new(Cursor::new(bytes.clone()))),
-            Self::File(path, key) => match (File::open(path), key) {
-                (Ok(file), Some(key)) => Ok(Box::new(Decrypted::new(file, key))),
-                (Ok(file), None) => Ok(Box::new(file)),
-                (Err(_), _) => Err(super::uploads::gone()),
-            },
+            Self::File(path, key) => {
+                let file = File::open(path).map_err(|_| super::uploads::gone())?;
+                Ok(Box::new(Decrypted::new(file, key)))
+            }
         }
     }
 

@@ -32,8 +32,6 @@ use crate::fault::Fault;
 use crate::seal::keyed_hash;
 
 const EXTENSION: &str = "upload";
-/// Length of the random part of an id. Those of the previous release are shorter, and their files are not encrypted.
-const RANDOM_CHARS: usize = 32;
 
 /// One finished upload.
 #[derive(Clone, Debug)]
@@ -161,8 +159,7 @@ impl Uploads {
 
     fn source(&self, upload: &Upload) -> Source {
         let random = upload.id.rsplit('-').next().unwrap_or_default();
-        let key = (random.len() == RANDOM_CHARS).then(|| self.file_key(random));
-        Source::File(upload.path.clone(), key)
+        Source::File(upload.path.clone(), self.file_key(random))
     }
 
     fn begin(&self, caller: &Caller) -> Result<Coming<'_>, Fault> {

@@ -38,10 +38,8 @@ const LONG_NOTE_BYTES: usize = 4 << 10;
 #[derive(Clone, Default)]
 pub(crate) struct Options {
     pub(crate) notes: NoteOptions,
-    /// Each section of a file becomes a memory.
+    /// The leader imports the files that are pages, and each of their sections becomes a memory.
     pub(crate) has_documents: bool,
-    /// The cluster is in format 8, so its leader imports those files.
-    pub(crate) has_pages: bool,
 }
 
 /// Compares a vault with the graph and does what its files ask for.

@@ -64,11 +64,7 @@ impl Files {
             read_json(&self.source.text()?, &limits, &mut importer)
         };
         read.map_err(|error| archive_fault(&error))?;
-        let pages = if self.options.has_pages {
-            importer.take_pages()
-        } else {
-            Vec::new()
-        };
+        let pages = importer.take_pages();
         importer.leave_out(&self.with_erased_text, HAS_ERASED_TEXT);
         let file = |(path, text)| File {
             path,

@@ -127,8 +127,6 @@ test("a delete dialog promises only what the project's trash does", async ({ pag
     await expectNote("Part of this cannot be undone");
     await page.route("**/api/trash?*", (route) => route.fulfill({ status: 502 }));
     await expectNote("may be permanent");
-    await page.route("**/api/trash?*", (route) => route.fulfill({ status: 400, json: { field: "format_version" } }));
-    await expectNote("This cannot be undone");
 });
 
 test("a message and a note each follow the trash of their own project", async ({ page, api, dev, tenant }) => {

@@ -1,16 +1,11 @@
 //! How hidden passages travel in files, and to sites of earlier formats.
 
-use waggle_domain::base::format::FormatVersion;
-use waggle_domain::base::id::TurnId;
-use waggle_domain::base::kind::Role;
 use waggle_domain::base::removal_flag::RemovalFlag;
 use waggle_domain::graph::deleted_source::DeletedSource;
-use waggle_domain::graph::hidden::HiddenSpans;
-use waggle_domain::graph::removal::HiddenPassages;
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
 
-use crate::legacy::deleted_passages::{all_deleted_passages, hidden_passages, passages};
+use crate::migrate::deleted_passages::{all_deleted_passages, passages};
 
 /// Puts blanks in place of a turn's hidden words, and lets the turn say where those were. Returns whether it had any.
 pub fn blank_for_export(rows: TenantRows<'_>, turn: &mut Turn) -> bool {
@@ -45,7 +40,7 @@ pub fn mark_for_export(rows: TenantRows<'_>, turn: &mut Turn) {
 
 /// Names the statements of a file's deleted passages, once the turn has the author and text that it will be stored with. If a
 /// passage is not found, as after a redaction before it, the whole turn is left out.
-pub fn mark_for_import(turn: &mut Turn, in_file: &[DeletedSource]) {
+pub(crate) fn mark_for_import(turn: &mut Turn, in_file: &[DeletedSource]) {
     if in_file.is_empty() {
         return;
     }
@@ -66,45 +61,12 @@ pub fn mark_for_import(turn: &mut Turn, in_file: &[DeletedSource]) {
 }
 
 /// As [`mark_for_import`], but it keeps the ranges that format 8 stored. `is_unchanged` is false after a redaction.
-#[doc(hidden)]
-pub fn keep_for_import(format: FormatVersion, turn: &mut Turn, in_file: &[DeletedSource], is_unchanged: bool) {
-    if format < FormatVersion::EIGHTH || !in_file.contains(&DeletedSource::Stored) {
+pub fn keep_for_import(turn: &mut Turn, in_file: &[DeletedSource], is_unchanged: bool) {
+    if !in_file.contains(&DeletedSource::Stored) {
         return mark_for_import(turn, in_file);
     }
     let whole = [DeletedSource::WholeTurn, DeletedSource::Stored];
     DeletedSource::attach(turn, if is_unchanged { in_file } else { &whole });
-}
-
-/// What a site before format 8 needs. It knows only statements, and hides all of a turn for any other span.
-#[doc(hidden)]
-pub fn passages_for_earlier_site(rows: TenantRows<'_>, id: TurnId) -> Option<HiddenPassages> {
-    let earlier = hidden_passages(rows, id);
-    let Some(turn) = rows.hidden_spans(id).and_then(|_| rows.turn(id)) else {
-        return earlier;
-    };
-    let ranges = rows.hidden_ranges(id, turn.text.len());
-    if ranges.is_empty() {
-        return earlier;
-    }
-    let found = passages(&turn);
-    let mut statements = Vec::new();
-    for range in &ranges {
-        let passage = found.iter().find(|(span, _)| *span == (range.start, range.end));
-        // The receiver bars the statement from the whole project, as this site has.
-        let exact = passage.map(|(_, exact)| *exact);
-        statements.extend(
-            exact.filter(|exact| rows.has_flag(RemovalFlag::StatementDeleted(&turn.scope.project_key(), *exact))),
-        );
-    }
-    // The receiver hides a repetition by itself, and would never show a whole turn again.
-    let is_of_memories = |hidden: HiddenSpans| hidden.spans.iter().all(|span| span.memory.is_some());
-    if turn.role == Role::Assistant && statements.is_empty() && rows.hidden_spans(id).is_some_and(is_of_memories) {
-        return earlier;
-    }
-    if earlier.is_some() || statements.len() < ranges.len() {
-        statements.clear();
-    }
-    Some(HiddenPassages::new(turn.scope.project_key(), id, statements))
 }
 
 const fn source_at((start, end): (usize, usize)) -> DeletedSource {

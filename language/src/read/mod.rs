@@ -391,7 +391,7 @@ fn general_forms(reading: &Reading) -> Vec<Fingerprint> {
 }
 
 /// G2: whether memories of these kinds may merge.
-pub fn kinds_may_merge(a: Kind, b: Kind) -> bool {
+pub(crate) fn kinds_may_merge(a: Kind, b: Kind) -> bool {
     use Kind::{Concept, Decision, Entity, Fact, Note, Preference};
     let (low, high) = if a <= b { (a, b) } else { (b, a) };
     low == high

@@ -49,14 +49,14 @@ impl Day {
     }
 
     /// Moved by days.
-    pub fn plus_days(self, days: i64) -> Self {
+    pub(crate) fn plus_days(self, days: i64) -> Self {
         Self {
             number: self.number + days.clamp(-4_000_000, 4_000_000),
         }
     }
 
     /// The first of the month that lies so many months later.
-    pub fn plus_months(self, months: i64) -> Self {
+    pub(crate) fn plus_months(self, months: i64) -> Self {
         let (year, month, _) = self.date();
         let total = year * 12 + i64::from(month) - 1 + months.clamp(-120_000, 120_000);
         Self::of_date(total.div_euclid(12), (total.rem_euclid(12) + 1) as u32, 1)

@@ -84,23 +84,3 @@ pub fn word_terms(text: &str) -> BTreeSet<String> {
     });
     found
 }
-
-/// Which of the wordings shares most terms with the query, if any shares one; for showing which alias was hit.
-pub fn best_wording<'a>(query: &QueryTerms, wordings: impl IntoIterator<Item = &'a str>) -> Option<usize> {
-    let mut best: Option<(usize, usize)> = None;
-    for (index, wording) in wordings.into_iter().enumerate() {
-        let mut shared: Vec<&str> = Vec::new();
-        analyze(wording, &Context::query(), &Limits::DOCUMENT, &mut |text, form| {
-            if form.is_word()
-                && let Some(term) = query.terms.iter().find(|term| term.text == text)
-                && !shared.contains(&term.text.as_str())
-            {
-                shared.push(&term.text);
-            }
-        });
-        if !shared.is_empty() && best.is_none_or(|(count, _)| shared.len() > count) {
-            best = Some((shared.len(), index));
-        }
-    }
-    best.map(|(_, index)| index)
-}

@@ -72,7 +72,7 @@ impl Import<'_> {
             .first_sections(key.project, Some(key.source), Some(key.page), usize::MAX);
         let mut theirs = rows.iter().flat_map(|(_, row)| &row.place.units);
         let has_heading = row.place.heading != heading_of("") && units.headings.contains(&row.place.heading);
-        !self.has_format_9() || rows.len() <= 1 || has_heading || theirs.any(|short| own.contains(&short_words(*short)))
+        rows.len() <= 1 || has_heading || theirs.any(|short| own.contains(&short_words(*short)))
     }
 
     /// Withholds what the file still has of each erased section that it has changed.

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::removal_flag::RemovalFlag;
 use waggle_domain::base::time::Millis;
@@ -25,8 +24,7 @@ struct Version {
 
 /// The rows whose text was erased or may have been.
 pub struct Guards {
-    /// `None` before format 9, which notes no changes.
-    version: Option<Version>,
+    version: Version,
     pub(crate) erased: Vec<(SectionKey, SectionRow)>,
     /// Those whose text is held, and their indexes by the words of each unit.
     pub(crate) doubtful: Vec<(SectionKey, SectionRow)>,
@@ -35,12 +33,12 @@ pub struct Guards {
     pub(crate) unmarked: BTreeSet<MemoryId>,
 }
 
-fn version(rows: TenantRows<'_>, project_keys: &[String]) -> Option<Version> {
-    (rows.format() >= FormatVersion::NINTH).then(|| Version {
+fn version(rows: TenantRows<'_>, project_keys: &[String]) -> Version {
+    Version {
         changed_at: rows.guards_changed_at(),
         searched_at: rows.last_text_erasure(),
         project_keys: project_keys.to_vec(),
-    })
+    }
 }
 
 impl Guards {
@@ -66,9 +64,6 @@ impl Guards {
                 _ => {}
             }
         }
-        if guards.version.is_none() {
-            return guards;
-        }
         for (key, row) in guards.erased.clone() {
             if lacks_marks(rows, key.memory) {
                 guards.unmarked.insert(key.memory);
@@ -87,7 +82,7 @@ impl Guards {
     }
 
     pub(crate) fn are_current(&self, rows: TenantRows<'_>, project_keys: &[String]) -> bool {
-        self.version.is_some() && self.version == version(rows, project_keys)
+        self.version == version(rows, project_keys)
     }
 
     /// About what they take in memory.

@@ -117,7 +117,7 @@ impl Import<'_> {
     pub(crate) fn is_first_import(&self) -> bool {
         let projects = self.project_keys.iter().map(|key| project_digest(key));
         let times = projects.map(|project| self.rows.folder_compared_at(project, self.source.digest()));
-        self.has_format_9() && times.max().unwrap_or_default() <= self.orphan_imported_at()
+        times.max().unwrap_or_default() <= self.orphan_imported_at()
     }
 
     /// Whether the page lacks a unit of a guard that it had at its last import, and that may have had the erased text.

@@ -4,7 +4,6 @@ use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{MemoryId, Principal, TenantId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::removal::RemovalCause;
@@ -128,11 +127,6 @@ impl<'a> Import<'a> {
         self.guards.get()
     }
 
-    /// Whether rows have long digests, and text is held.
-    pub(crate) fn has_format_9(&self) -> bool {
-        self.rows.format() >= FormatVersion::NINTH
-    }
-
     /// The rows of a page that tell an import nothing. Once the page is imported again, an erasure finds its text there.
     pub(crate) fn spent_rows(&self, page: u64) -> Vec<SectionKey> {
         let mut rows = self.page_rows(page);
@@ -174,10 +168,8 @@ impl<'a> Import<'a> {
         }
 
         // New text may be a rewording of erased text, and then the page waits for a person.
-        if self.has_format_9() {
-            self.hold(page, &sections, &mut report)?;
-            self.guard_marked_units(&mut sections);
-        }
+        self.hold(page, &sections, &mut report)?;
+        self.guard_marked_units(&mut sections);
         self.claimed.extend(sections.stored.iter().map(|stored| stored.id));
         if report.held.as_ref().is_some_and(Held::keeps_page) {
             report.notices.clear();
@@ -199,10 +191,8 @@ impl<'a> Import<'a> {
         // 3. What remains is new text, which is divided into sections.
         sections.group_new_text();
 
-        // 4. Each of those may revise a stored section that is still unmatched. An erased one is never revised, but before format 9
-        // that is how an import without a source keeps its new text out.
-        let revises_erased = !self.source.is_named() && !self.has_format_9();
-        sections.match_revised(|stored| revises_erased || stored.correction != Some(Correction::Erased));
+        // 4. Each of those may revise a stored section that is still unmatched. An erased one is never revised.
+        sections.match_revised(|stored| stored.correction != Some(Correction::Erased));
 
         Ok(writes::plan(self, page, &sections, &takeover.whole_notes, report))
     }
@@ -216,8 +206,7 @@ impl<'a> Import<'a> {
         for (key, row) in self.rows.sections(&self.project, Some(source), Some(page)) {
             // An erased section may have a row in several pages, and guards each.
             let is_open = |stored: &StoredSection| {
-                !self.claimed.contains(&stored.id)
-                    || (self.has_format_9() && stored.correction == Some(Correction::Erased))
+                !self.claimed.contains(&stored.id) || stored.correction == Some(Correction::Erased)
             };
             all.extend(StoredSection::of_row(self.rows, key, &row, self.now).filter(is_open));
         }

@@ -100,10 +100,8 @@ impl Import<'_> {
             } else if stored.correction == Some(Correction::Erased) {
                 let units = matching.remains_of(&digests);
                 if units.len() == row.place.units.len() && (is_missing || is_distinct(&units)) {
-                    if self.has_format_9() {
-                        self.copy_guard(page, matching, stored);
-                        matching.match_unchanged();
-                    }
+                    self.copy_guard(page, matching, stored);
+                    matching.match_unchanged();
                     // If it has not matched, the file spells it otherwise.
                     if units.iter().all(|unit| matching.is_free(*unit)) {
                         matching.withhold(&units);

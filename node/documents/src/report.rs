@@ -101,7 +101,6 @@ impl Held {
         !self.is_released
     }
 
-    /// Clients of earlier releases show only this.
     pub(crate) fn warning(&self) -> String {
         let what = match self.reason {
             HoldReason::MayBeErased => {

@@ -13,7 +13,7 @@ use waggle_domain::base::statement::{Fingerprint, Statement};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::{MemoryAttributes, facts, tags};
 use waggle_domain::graph::memory::{Memory, VectorDraft};
-use waggle_domain::graph::section::{SectionLocation, SectionRow, wording_of};
+use waggle_domain::graph::section::{SectionLocation, wording_of};
 use waggle_domain::state::command::{NewEvidence, NewMemory, Remember, UpdateMemory};
 use waggle_domain::state::sections::{ChangeSections, Revision};
 use waggle_formats::vault::documents::units::short_text_digest;
@@ -87,10 +87,10 @@ pub fn removals(rows: TenantRows<'_>, sections: &[MemoryId]) -> Vec<ChangeSectio
     commands
 }
 
-/// The command that notes an import of a source's whole folder. `None` if a recent one is noted, or before format 9.
+/// The command that notes an import of a source's whole folder. `None` if a recent one is noted.
 pub fn note_of_folder(import: &Import<'_>) -> Option<ChangeSections> {
     let source = import.source.digest();
-    if !import.has_format_9() || import.rows.folder_imported_by(import.project_digest, source) >= Some(import.now) {
+    if import.rows.folder_imported_by(import.project_digest, source) >= Some(import.now) {
         return None;
     }
     Some(ChangeSections {
@@ -99,7 +99,7 @@ pub fn note_of_folder(import: &Import<'_>) -> Option<ChangeSections> {
     })
 }
 
-/// The command that follows the last file of a source's first import. `None` for a later import, or before format 9.
+/// The command that follows the last file of a source's first import. `None` for a later import.
 pub fn note_of_last_file(import: &Import<'_>) -> Option<ChangeSections> {
     import.is_first_import().then(|| ChangeSections {
         compared_folder: Some(import.source.digest()),
@@ -427,9 +427,7 @@ impl<'w, 'a> Writer<'w, 'a> {
         }
         self.note_digests(stored.id, &section, stored.row.as_ref());
         if !is_reworded && all == facts::without(&memory.tags) {
-            // It may have come from a peer before this site kept rows.
-            let lacking = SectionRow::of(memory).filter(|_| stored.row.is_none() && !self.import.has_format_9());
-            return self.next.rows.extend(lacking.map(|(key, row)| (key, Some(row))));
+            return;
         }
         update.tags = Some(all);
         update.metadata = stored.is_of_format_7.then(String::new);

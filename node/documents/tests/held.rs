@@ -1,7 +1,6 @@
 //! Pages that wait because their new text may have been erased, and what keeps a correction through other digests and retention.
 
 use waggle_documents::{HoldReason, Release};
-use waggle_domain::base::format::FormatVersion;
 
 use super::shard::Shard;
 
@@ -197,24 +196,6 @@ fn a_number_or_a_sign_ends_a_correction_and_a_lists_marker_does_not() {
         import(&mut shard, "a.md", new);
         assert_eq!(has(&shard, "Ask the office."), !ends, "{new}");
     }
-}
-
-#[test]
-fn an_unchanged_page_of_format_8_keeps_its_corrections_and_holds_nothing() {
-    let page = format!(
-        "# Night\nStay calm. Call Volkov.\n# Dates\n14. Mai ist frei.\n\n28. Mai ist frei.\n# Days\nWe have 25 days.\n{PETS}"
-    );
-    let mut shard = Shard::of_format_7("wiki", &[]);
-    shard.activate(FormatVersion::EIGHTH);
-    import(&mut shard, "a.md", &page);
-    shard.erase_text("Volkov");
-    shard.edit(&shard.with("Mai"), "Im Mai ist nichts frei.");
-    shard.delete(&shard.with("25 days"));
-    let before = shard.texts();
-    shard.upgrade();
-    assert_eq!(import(&mut shard, "a.md", &page), "");
-    assert_eq!(shard.texts(), before);
-    assert!(import(&mut shard, "a.md", &page.replace("Call", "Phone")).contains("Phone Volkov"));
 }
 
 #[test]

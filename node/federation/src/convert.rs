@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::time::{Millis, Stamp};
 use waggle_domain::federation::{
-    BATCH_RECORDS_MAX, Capabilities, Checkpoint, RecordKey, RevisionId, Rules, Share, Sharing, Sites, check_site_name,
+    BATCH_RECORDS_MAX, Checkpoint, RecordKey, RevisionId, Rules, Share, Sharing, Sites, check_site_name,
 };
 use waggle_domain::governance::policy::{Pattern, Policy};
 use waggle_domain::query::federation::feed::Summary;
@@ -27,7 +26,7 @@ pub const fn checkpoint(at: Checkpoint) -> wire::Checkpoint {
     }
 }
 
-pub const fn checkpoint_of(at: wire::Checkpoint) -> Checkpoint {
+pub(crate) const fn checkpoint_of(at: wire::Checkpoint) -> Checkpoint {
     Checkpoint {
         sequence: at.sequence,
         stamp: Stamp {
@@ -93,10 +92,10 @@ fn rules_that_fit(sharing: &Sharing) -> Rules {
     rules
 }
 
-/// Adds a request's further rules to its others. A site before format 8 cannot store them, and goes without.
-pub(crate) fn take_further_rules(request: &mut wire::Request, format: u32) {
+/// Adds a request's further rules to its others.
+pub(crate) fn take_further_rules(request: &mut wire::Request) {
     let further = std::mem::take(&mut request.further_rules);
-    if format < FormatVersion::EIGHTH.0 || further.is_empty() {
+    if further.is_empty() {
         return;
     }
     request.sends.resize(request.rules.len(), false);
@@ -138,16 +137,10 @@ pub(crate) fn check_request(request: &wire::Request) -> Result<(), Error> {
     check_count("further rules", request.further_rules.len(), RULES_MAX)
 }
 
-/// The `sources` of a request's terms at a site of this format.
-pub(crate) fn sources_of(request: &wire::Request, format: FormatVersion) -> Option<BTreeSet<String>> {
-    let mut sources = request
-        .sources
-        .as_ref()
-        .map(|sources| sources.names.iter().cloned().collect());
-    if format >= FormatVersion::SEVENTH {
-        Capabilities::new(request.format, request.has_team_rule).add_to(sources.get_or_insert_default());
-    }
-    sources
+/// The other sites that the requester receives from.
+pub(crate) fn sources_of(request: &wire::Request) -> BTreeSet<String> {
+    let names = request.sources.iter().flat_map(|sources| &sources.names);
+    names.cloned().collect()
 }
 
 pub(crate) fn peer_rules_of(request: &wire::Request) -> wire::PeerRules {
@@ -156,7 +149,7 @@ pub(crate) fn peer_rules_of(request: &wire::Request) -> wire::PeerRules {
         rule.send = *sends;
     }
     wire::PeerRules {
-        says_what_it_sends: request.format > 0,
+        says_what_it_sends: true,
         has_team_rule: request.has_team_rule,
         rules,
     }

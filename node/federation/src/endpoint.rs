@@ -10,6 +10,7 @@ use quinn::{Connection, Endpoint, Incoming};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 use waggle_config::runtime::tasks::{Kind as TaskKind, Tasks};
+use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::federation::Peer;
 use waggle_proto::wire::federation::call::Kind;
@@ -325,7 +326,7 @@ impl Federation {
             errors: link.errors.clone(),
             rules: link.rules.clone(),
             obstacles: link.obstacles.clone(),
-            format: link.session.as_ref().map_or(0, |session| session.peer_format.number()),
+            format: FormatVersion::SERVED_MIN.0,
         };
         self.peers
             .lock()

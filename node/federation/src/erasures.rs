@@ -6,7 +6,6 @@
 use std::time::Duration;
 
 use tokio::time::sleep;
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::federation::{BATCH_RECORDS_MAX, RecordKey};
 use waggle_proto::wire::federation::{Erased, Keys, call, request};
@@ -33,9 +32,6 @@ impl Session {
     pub(crate) async fn send_erasures(&self) {
         loop {
             sleep(ROUND_EVERY).await;
-            if self.federation.host.format() < FormatVersion::EIGHTH.0 {
-                continue;
-            }
             let tenants = Vec::from_iter(self.federation.directory().policies.keys().cloned());
             for (number, tenant) in tenants.iter().enumerate() {
                 if number % TENANTS_PER_ROUND == TENANTS_PER_ROUND - 1 {
@@ -53,9 +49,11 @@ impl Session {
         loop {
             let page = self.local(tenant, call::Kind::OwedErasures(after)).await?;
             if !page.keys.is_empty() {
-                if !self.takes_erasures(tenant).await? {
-                    return Ok(());
-                }
+                // An outdated peer would count the digests as a violation. Any response tells its format, also a refusal.
+                let permit = self.receiving.acquire().await;
+                self.exchange(self.request(tenant, request::Kind::Fetch(Keys::default())))
+                    .await?;
+                drop(permit);
                 for digests in page.digests.chunks(BATCH_RECORDS_MAX * DIGEST_BYTES) {
                     self.remote(tenant, request::Kind::Erased(digests.to_vec())).await?;
                 }
@@ -66,16 +64,6 @@ impl Session {
             }
             after = page.next_key;
         }
-    }
-
-    /// An earlier release would count the request as a violation. Any response tells its format, also a refusal.
-    async fn takes_erasures(&self, tenant: &TenantId) -> Result<bool, Error> {
-        if !self.peer_format.is_at_least(FormatVersion::EIGHTH) {
-            let _permit = self.receiving.acquire().await;
-            self.exchange(self.request(tenant, request::Kind::Fetch(Keys::default())))
-                .await?;
-        }
-        Ok(self.peer_format.is_at_least(FormatVersion::EIGHTH))
     }
 
     /// The response is the same whatever this site had, so the peer learns nothing of it.

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use waggle_domain::base::format::FormatVersion;
+
 macro_rules! codes {
     ($($name:ident $word:literal $meaning:literal,)*) => {
         /// The kind of an error, as logs, metrics and peers see it.
@@ -33,6 +35,7 @@ codes! {
     UnknownSite "unknown_site" "the site key is unknown or was removed",
     BadInvitation "invalid_invitation" "the invitation is unknown, used or expired, or its name belongs to another site's key",
     Paused "paused" "federation is paused",
+    PeerOutdated "peer_outdated" "the link waits for a site whose data has a format below 9",
     NotShared "not_shared" "no share rule for this tenant and direction; both sites must run `waggle site share`",
     TooLarge "frame_too_large" "a message exceeds its size limit",
     Decompression "decompression_refused" "a compressed frame breaks a limit",
@@ -68,6 +71,18 @@ impl Code {
 pub struct Error {
     pub code: Code,
     pub detail: String,
+}
+
+/// Every request and response states its sender's format. An older peer would drop a line's audience, and show the team's lines to
+/// its end users, so nothing crosses in either direction until that peer has been upgraded.
+pub(crate) fn check_format(stated: u32) -> Result<(), Error> {
+    if FormatVersion(stated) >= FormatVersion::SERVED_MIN {
+        return Ok(());
+    }
+    Err(Code::PeerOutdated.with(format_args!(
+        "the link is paused, because the peer's data has a format below {}; upgrade that site, and the link goes on",
+        FormatVersion::SERVED_MIN
+    )))
 }
 
 impl From<Code> for Error {

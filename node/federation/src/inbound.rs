@@ -2,7 +2,6 @@
 
 use subtle::ConstantTimeEq;
 use waggle_compress::Reservation;
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::time::Millis;
 use waggle_domain::federation::{BATCH_RECORDS_MAX, Batch, Checkpoint, Record, RecordKey, Refusal, Sites};
 use waggle_domain::graph::memory::{Vector, VectorDraft};
@@ -17,10 +16,9 @@ use crate::convert::{check_count, checkpoint_of, keys_of, summary_of};
 use crate::outbound::{BATCH_BYTES, Signer};
 use crate::{Code, Error};
 
-/// How far ahead of this site's clock a revision may be. A later one stops the feed until that time comes.
-pub const CLOCK_AHEAD_MAX: i64 = 60 * Millis::SECOND;
-/// The same from format 3, in which a peer's time no longer drags this site's clock along. It covers a wrong time zone.
-const CLOCK_AHEAD_MAX_FORMAT_3: i64 = 15 * 3_600 * Millis::SECOND;
+/// How far ahead of this site's clock a revision may be. A later one stops the feed until that time comes. The limit covers
+/// a wrong time zone.
+const CLOCK_AHEAD_MAX: i64 = 15 * 3_600 * Millis::SECOND;
 
 /// Decoding steps for one record and for a batch. A step takes at least a byte, so a correct sender stays below both.
 const RECORD_STEPS_MAX: usize = 100_000;
@@ -88,14 +86,8 @@ impl Receiver<'_> {
     }
 
     fn check_clock(&self, record: &Record) -> Result<(), Error> {
-        let is_at_least_format_3 = self.rows.format() >= FormatVersion::THIRD;
-        let ahead_max = if is_at_least_format_3 {
-            CLOCK_AHEAD_MAX_FORMAT_3
-        } else {
-            CLOCK_AHEAD_MAX
-        };
         match record.heads.iter().map(|head| head.id.stamp.wall).max() {
-            Some(wall) if wall > self.now.plus(ahead_max) => Err(Code::ClockAhead.with(format_args!(
+            Some(wall) if wall > self.now.plus(CLOCK_AHEAD_MAX) => Err(Code::ClockAhead.with(format_args!(
                 "{} is dated {wall}; check the clocks of both sites",
                 record.key
             ))),

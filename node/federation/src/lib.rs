@@ -7,25 +7,20 @@ pub mod convert;
 mod dial;
 mod directory;
 mod endpoint;
-#[doc(hidden)]
 pub mod erasures;
 mod error;
 pub mod frame;
 pub mod inbound;
 pub mod invitation;
 mod names;
-#[doc(hidden)]
 pub mod obstacle;
 pub mod outbound;
-mod peer_format;
 mod session;
-#[doc(hidden)]
 pub mod spans;
 pub mod telemetry;
 pub mod tls;
 mod verify;
 
-#[doc(hidden)]
 pub use dial::ask_for_terms;
 pub use dial::connect;
 pub use directory::{Directory, Host, TENANTS_PER_PEER_MAX};

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::federation::OfficeRole;
 use waggle_domain::query::federation::authors::Authors;
@@ -32,15 +31,12 @@ impl Session {
         let mut stored = None;
         let mut followed = Followed::default();
         loop {
-            let is_supported = self.peer_format.number().min(self.federation.host.format()) >= FormatVersion::SEVENTH.0;
             let mut is_pending = false;
-            if is_supported {
-                match self.update_names(tenant, &mut stored, &mut followed).await {
-                    Ok(pending) => is_pending = pending,
-                    // The feed reports what is wrong with the link.
-                    Err(error) => {
-                        tracing::debug!(peer = self.peer.name, %error, "could not update the names of a peer's authors")
-                    }
+            match self.update_names(tenant, &mut stored, &mut followed).await {
+                Ok(pending) => is_pending = pending,
+                // The feed reports what is wrong with the link.
+                Err(error) => {
+                    tracing::debug!(peer = self.peer.name, %error, "could not update the names of a peer's authors")
                 }
             }
             sleep(PAUSE).await;

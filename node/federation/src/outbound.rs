@@ -1,8 +1,8 @@
 //! Responds to a peer's request from a tenant's rows. The share policy is applied here, at the sender.
 
 use prost::Message;
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
+use waggle_domain::federation::Capabilities;
 use waggle_domain::federation::{Action, Pulled, Record, RecordKey, Revision, Sites};
 use waggle_domain::query::federation::feed::{Outbound, Summary, attributes_digest, digest, has_local_aliases};
 use waggle_domain::state::tables::typed::TenantRows;
@@ -10,6 +10,7 @@ use waggle_proto::log::{encode_revision, encode_shipped};
 use waggle_proto::wire::federation::request::Kind;
 use waggle_proto::wire::federation::{Batch, Inventory, Request, Response};
 
+use crate::error::check_format;
 use crate::frame::{LARGE_BYTES_MAX, SMALL_BYTES_MAX};
 use crate::{Code, Error, convert};
 
@@ -20,13 +21,15 @@ const ENVELOPE_BYTES: usize = 4_096;
 
 /// The feed under the terms of a request.
 pub fn feed_for<'a>(rows: TenantRows<'a>, peer: &'a str, request: &Request) -> Result<Outbound<'a>, Error> {
+    // In a rolling upgrade, the connection may be at a node of release 0.8.0, which lets such a peer in.
+    check_format(request.format)?;
     let feed = Outbound::new(rows, peer, None).with_rules_of_peer(convert::sharing_of(&request.rules)?);
-    Ok(feed.with_sources(convert::sources_of(request, rows.format())))
+    let capabilities = Capabilities::current(request.has_team_rule);
+    Ok(feed.with_sources(Some(convert::sources_of(request)), Some(capabilities)))
 }
 
 pub fn respond(rows: TenantRows<'_>, sites: &Sites, peer: &str, request: &Request) -> Result<Response, Error> {
     let feed = feed_for(rows, peer, request)?;
-    let covers_attributes = rows.format().min(FormatVersion(request.format)) >= FormatVersion::SEVENTH;
     let feed = match &request.kind {
         Some(Kind::Pull(pull)) => feed.continuing(convert::checkpoint_of(pull.from.unwrap_or_default())),
         _ => feed,
@@ -39,7 +42,6 @@ pub fn respond(rows: TenantRows<'_>, sites: &Sites, peer: &str, request: &Reques
         rows,
         feed: &feed,
         signer,
-        covers_attributes,
         batch: Batch::default(),
         bytes_max: response_bytes_max(request),
         bytes: ENVELOPE_BYTES,
@@ -78,8 +80,7 @@ pub fn respond(rows: TenantRows<'_>, sites: &Sites, peer: &str, request: &Reques
                 } else {
                     0
                 };
-                let has_attributes =
-                    covers_attributes && matches!(summary.key, RecordKey::Memory(_) | RecordKey::Attributes(_));
+                let has_attributes = matches!(summary.key, RecordKey::Memory(_) | RecordKey::Attributes(_));
                 let sent = has_attributes.then(|| feed.record(summary.key)).flatten();
                 let mut summary = convert::summary(summary, digest);
                 summary.attributes_digest = sent.map_or(0, |record| attributes_digest(&record, &sites.name));
@@ -101,8 +102,7 @@ pub fn respond(rows: TenantRows<'_>, sites: &Sites, peer: &str, request: &Reques
 
 /// The commands that note what a request says about the peer and this site does not know yet.
 pub fn news(rows: TenantRows<'_>, peer: &str, request: &Request) -> Vec<Action> {
-    let theirs = convert::sharing_of(&request.rules).ok();
-    let Some(theirs) = theirs.filter(|_| rows.format() >= FormatVersion::THIRD) else {
+    let Ok(theirs) = check_format(request.format).and_then(|()| convert::sharing_of(&request.rules)) else {
         return Vec::new();
     };
     let (view, rules) = (rows.peer_view(peer), theirs.to_rules());
@@ -111,7 +111,8 @@ pub fn news(rows: TenantRows<'_>, peer: &str, request: &Request) -> Vec<Action> 
     if let Some(Kind::Pull(pull)) = &request.kind {
         let pull = Pulled {
             rules,
-            sources: convert::sources_of(request, rows.format()),
+            sources: Some(convert::sources_of(request)),
+            capabilities: Some(Capabilities::current(request.has_team_rule)),
             from: convert::checkpoint_of(pull.from.unwrap_or_default()),
             refused: pull.refused,
         };
@@ -136,8 +137,6 @@ struct Packer<'a> {
     rows: TenantRows<'a>,
     feed: &'a Outbound<'a>,
     signer: Signer<'a>,
-    /// Both sites have format 7.
-    covers_attributes: bool,
     batch: Batch,
     bytes_max: usize,
     bytes: usize,
@@ -180,11 +179,7 @@ impl Packer<'_> {
             .iter_mut()
             .filter(|head| head.id.site == self.signer.site)
         {
-            head.mac = Some(if self.covers_attributes {
-                self.signer.mac(key, head)
-            } else {
-                self.signer.mac_without_attributes(key, head)
-            });
+            head.mac = Some(self.signer.mac(key, head));
         }
         let bytes = encode_shipped(&shipped);
         if bytes.len() > LARGE_BYTES_MAX - BATCH_BYTES {
@@ -225,7 +220,7 @@ impl<'a> Signer<'a> {
         Self::sign(&self.key, key, revision)
     }
 
-    /// That of earlier releases. A peer before format 7 may return a revision with other attributes, or none.
+    /// A revision that crossed before format 7 has this one, and a peer may return it with other attributes, or none.
     pub(crate) fn mac_without_attributes(&self, key: RecordKey, revision: &Revision) -> [u8; 16] {
         let mut signed = revision.clone();
         signed.value.drop_extension();

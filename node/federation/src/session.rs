@@ -25,16 +25,15 @@ use futures::stream::FuturesUnordered;
 use quinn::{Connection, RecvStream, SendStream, VarInt};
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::federation::{Peer, Rules};
 use waggle_proto::wire::federation::{
     Call, Keys, Merge, Names, PeerRules, Pull, Reply, Request, Response, call, request,
 };
 
+use crate::error::check_format;
 use crate::frame::{self, LARGE_BYTES_MAX, SMALL_BYTES_MAX};
 use crate::outbound::response_bytes_max;
-use crate::peer_format::PeerFormat;
 use crate::{Code, Error, Federation, TENANTS_PER_PEER_MAX, convert, obstacle, telemetry};
 
 /// Large batches in flight per connection and direction.
@@ -62,7 +61,6 @@ pub struct Session {
     sending: Semaphore,
     pub(crate) erasing: tokio::sync::Mutex<()>,
     violations: AtomicU32,
-    pub(crate) peer_format: PeerFormat,
 }
 
 impl Session {
@@ -75,7 +73,6 @@ impl Session {
             sending: Semaphore::new(LARGE_MAX),
             erasing: tokio::sync::Mutex::default(),
             violations: AtomicU32::new(0),
-            peer_format: PeerFormat::default(),
         }
     }
 
@@ -175,18 +172,6 @@ impl Session {
         checked(self.exchange(self.request(tenant, kind)).await?)
     }
 
-    /// The peer's format, after asking for it if necessary.
-    async fn find_format(&self, tenant: &TenantId) -> Result<u32, Error> {
-        if self.peer_format.needs_probe(self.federation.host.format()) {
-            let _permit = self.receiving.acquire().await;
-            match self.remote(tenant, request::Kind::Fetch(Keys::default())).await {
-                Err(error) if error.code != Code::NotShared => return Err(error),
-                _ => {}
-            }
-        }
-        Ok(self.peer_format.number())
-    }
-
     pub(crate) fn request(&self, tenant: &TenantId, kind: request::Kind) -> Request {
         let directory = self.federation.directory();
         let peers = directory.sites.peers.iter().map(|peer| peer.name.clone());
@@ -218,7 +203,7 @@ impl Session {
         };
         let (response, bytes) = timeout(RESPONSE_TIMEOUT, exchange).await??;
         telemetry::transferred(&self.peer.name, telemetry::INBOUND, records_in(&response), bytes);
-        self.peer_format.learn_from_response(&response);
+        check_format(response.format)?;
         Ok(response)
     }
 
@@ -268,7 +253,7 @@ impl Session {
         };
         let response = self.exchange(self.request(tenant, request::Kind::Pull(pull))).await?;
         if response.not_receiving != *not_receiving {
-            // It fails before format 3, and is tried again with the next response.
+            // If it fails, it is tried again with the next response.
             let noted = self
                 .local(tenant, call::Kind::NotReceiving(response.not_receiving))
                 .await;
@@ -319,7 +304,7 @@ impl Session {
             None
         };
         let tenant = request.tenant.parse();
-        let asks_for_rules = request.known_names.is_some();
+        let asks_for_rules = request.known_names.is_some() && check_format(request.format).is_ok();
         let (mut response, result) = match self.respond(request).await {
             Ok(response) => (response, Ok(())),
             Err(error) => {
@@ -343,9 +328,7 @@ impl Session {
         {
             let sharing = self.federation.directory().sharing(tenant, &self.peer.name);
             let (mut rules, further) = convert::rules_for_peer(&sharing);
-            if self.peer_format.is_at_least(FormatVersion::EIGHTH) {
-                rules.extend(further);
-            }
+            rules.extend(further);
             response.rules = Some(PeerRules {
                 rules,
                 has_team_rule: sharing.has_team_rule(),
@@ -362,10 +345,10 @@ impl Session {
     }
 
     async fn respond(&self, mut request: Request) -> Result<Response, Error> {
+        check_format(request.format)?;
         // A tenant that does not exist looks the same as one that is not shared.
         let tenant: TenantId = request.tenant.parse().map_err(|_| Code::NotShared)?;
-        self.peer_format.learn_from_request(&request);
-        convert::take_further_rules(&mut request, self.federation.host.format());
+        convert::take_further_rules(&mut request);
         self.federation
             .note_rules(&self.peer.name, &tenant, convert::peer_rules_of(&request));
         if let Some(request::Kind::Erased(digests)) = request.kind {
@@ -388,7 +371,6 @@ impl Session {
                 ..Response::default()
             });
         }
-        request.format = self.find_format(&tenant).await?;
         Ok(self
             .local(&tenant, call::Kind::Serve(request))
             .await?

@@ -121,13 +121,8 @@ impl IndexCache {
         }
     }
 
-    /// The index of a tenant if it is here, complete or loading. Never waits.
-    pub fn lookup(&self, home: &Home) -> Option<Handle> {
-        self.lookup_part(home, &Part::Whole)
-    }
-
-    /// As [`Self::lookup`], for any index of the tenant.
-    pub fn lookup_part(&self, home: &Home, part: &Part) -> Option<Handle> {
+    /// An index of a tenant if it is here, complete or loading. Never waits.
+    pub fn lookup(&self, home: &Home, part: &Part) -> Option<Handle> {
         let home = &(home.clone(), part.clone());
         let mut entries = self.entries.lock();
         entries.clock += 1;
@@ -162,7 +157,7 @@ impl IndexCache {
 
     /// As [`Self::load`], for an index with or without vectors. A cached index of the other sort is replaced.
     pub fn load_as<S: Source>(&self, home: &Home, source: &S, external: bool) -> Result<Handle, S::Error> {
-        let cached = self.lookup(home);
+        let cached = self.lookup(home, &Part::Whole);
         if cached.is_some_and(|handle| handle.index.read().is_external() != external) {
             self.forget(home);
         }
@@ -283,7 +278,7 @@ impl IndexCache {
                 *index.write() = opened;
                 is_complete
             }
-            None => source.scan_summarized(&place.0.tenant, &add)?,
+            None => source.scan(&place.0.tenant, &add)?,
         };
         let mut writing = index.write();
         writing.shrink();

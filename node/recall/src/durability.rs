@@ -81,7 +81,7 @@ impl Rating {
     }
 
     /// The probability of being durable, with its odds multiplied by `factor`.
-    pub fn durable_with(self, factor: f32) -> f32 {
+    pub(crate) fn durable_with(self, factor: f32) -> f32 {
         self.durable * factor / (self.durable * factor + 1.0 - self.durable)
     }
 }

@@ -77,7 +77,7 @@ pub fn title_of(rows: TenantRows<'_>, project_key: &str, session: &str) -> Optio
 }
 
 /// Whether an extracted sentence is a user's rule, decision or preference that makes sense alone and outlasts its task.
-pub fn is_plainly_stated(kind: Kind, tags: &[String], content: &str, rating: Rating) -> bool {
+pub(crate) fn is_plainly_stated(kind: Kind, tags: &[String], content: &str, rating: Rating) -> bool {
     may_be_rule(kind, tags, content) && rating.durable >= STATED_DURABILITY
 }
 

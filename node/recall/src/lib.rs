@@ -13,8 +13,5 @@ pub mod project;
 pub mod rank;
 pub mod stored;
 pub mod topics;
-#[doc(hidden)]
 pub mod turns;
 mod vectors;
-
-pub use waggle_language::text;

@@ -64,7 +64,6 @@ pub fn blank_quote(rows: TenantRows<'_>, mut evidence: Evidence) -> Evidence {
 }
 
 /// The text of a turn that waits for approval, as readers would get it.
-#[doc(hidden)]
 pub fn held_text(rows: TenantRows<'_>, scope: &Scope, held: &NewTurn) -> String {
     let turn = Turn {
         id: held.id,

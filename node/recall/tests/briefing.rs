@@ -15,7 +15,9 @@ fn an_answered_question_stays_out_while_the_index_loads() {
     );
     tenant.say(1, "Should we use Redis for the cache?", "");
     for is_partial in [false, true] {
-        let briefing = tenant.read(None, is_partial, |source| compose(source, &Request::new("", NOW), &[]));
+        let briefing = tenant.read(None, is_partial, |source| {
+            compose(source, &Request::new("", NOW), &[], Default::default()).briefing
+        });
         let has = |word: &str| briefing.memories.iter().any(|memory| memory.content.contains(word));
         assert_eq!((has("Kafka"), has("Redis")), (false, true), "partial: {is_partial}");
     }
@@ -29,8 +31,8 @@ fn a_sentence_from_a_peers_coding_conversation_is_a_suggestion() {
         tenant.say(1, "Never use emoji in commit messages.", "Understood.");
         tenant.read(None, false, |source| {
             let request = Request::new("", NOW);
-            let page = page(source, &request);
-            let counts = (page.lines.len(), page.suggestions(source, &request).len());
+            let page = page(source, &request, "", true);
+            let counts = (page.lines.len(), page.suggestions(source, &request).0.len());
             assert_eq!(counts, (usize::from(is_line), usize::from(!is_line)), "{agent}");
         });
     }

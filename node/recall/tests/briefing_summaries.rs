@@ -11,7 +11,7 @@ use waggle_domain::base::id::{Item, MemoryId, TurnId};
 use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_domain::state::tables::{Key, ReadTables, Row, TenantKey};
-use waggle_recall::briefing::{compose, page_in};
+use waggle_recall::briefing::{compose, page};
 use waggle_recall::index::{Document, Items, TenantIndex};
 use waggle_recall::pipeline::{Request, Source, newest};
 use waggle_recall::project::Summaries;
@@ -61,7 +61,7 @@ fn reopened(rows: TenantRows<'_>, has_summaries: bool) -> RwLock<TenantIndex> {
             .collect())
     };
     let summarize = |page: &[Document]| Summaries::of_documents(rows, if has_summaries { page } else { &[] });
-    stored.build_summarized(&mut items, &mut read, &summarize).unwrap();
+    stored.build(&mut items, &mut read, &summarize).unwrap();
     let opened = stored.open((&BTreeSet::new(), &[]), (usize::MAX, usize::MAX), Arc::new(|_| None));
     RwLock::new(opened.unwrap().0)
 }
@@ -93,9 +93,12 @@ fn summaries_change_no_page_and_no_briefing() {
             for (now, folder) in [(NOW, ""), (NOW.plus(1), "api"), (days_ago(-6), "docs")] {
                 let [from_rows, from_summaries] = indexes.each_ref().map(|index| {
                     let (source, request) = (Source { index, ..source }, Request::new("", now));
-                    let page = page_in(source, &request, folder, true);
+                    let page = page(source, &request, folder, true);
                     assert!(page.omitted > 0 && page.lines.len() > 10);
-                    format!("{page:?} {:?}", compose(source, &request, &[]).sections)
+                    format!(
+                        "{page:?} {:?}",
+                        compose(source, &request, &[], Default::default()).briefing.sections
+                    )
                 });
                 assert!(from_rows == from_summaries, "seed {seed}, folder {folder:?}");
             }
@@ -133,14 +136,20 @@ fn a_page_and_a_briefing_read_only_the_memories_that_they_show() {
     tenant.read(None, false, |source| {
         let (index, tables) = (&reopened(source.rows, true), Counting(&tenant.tables, Cell::new(0)));
         let rows = TenantRows::new(&tables, source.rows.tenant());
-        let page = page_in(Source { rows, index, ..source }, &Request::new("", NOW), "", false);
+        let page = page(Source { rows, index, ..source }, &Request::new("", NOW), "", false);
         assert!(page.omitted > 20);
         assert_eq!(
             (tables.1.get(), page.omitted),
             (page.lines.len(), 60 - page.lines.len())
         );
         tables.1.set(0);
-        let briefing = compose(Source { rows, index, ..source }, &Request::new("", NOW), &[]);
+        let briefing = compose(
+            Source { rows, index, ..source },
+            &Request::new("", NOW),
+            &[],
+            Default::default(),
+        )
+        .briefing;
         assert!(briefing.memories.len() < 60);
         assert_eq!(tables.1.get(), briefing.memories.len());
     });

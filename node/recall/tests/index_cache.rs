@@ -9,7 +9,7 @@ use waggle_domain::base::id::{Item, MemoryId, TenantId};
 use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
-use waggle_recall::cache::{Home, IndexCache, Source};
+use waggle_recall::cache::{Home, IndexCache, Part, Source};
 use waggle_recall::index::Document;
 
 fn tenant(name: &str) -> TenantId {
@@ -128,7 +128,7 @@ fn what_changes_while_loading_is_read_again() {
             return;
         };
         // The first page, with memory 3 on it, is in the index already.
-        let handle = cache.lookup(&home("t")).expect("is loading");
+        let handle = cache.lookup(&home("t"), &Part::Whole).expect("is loading");
         assert!(!handle.complete && handle.busy && handle.index.read().contains(gone));
         let mut rows = rows.lock().expect("not poisoned");
         rows.remove(&gone);
@@ -148,7 +148,7 @@ fn who_asks_finds_every_change_and_others_none() {
     let cache = IndexCache::new("test", 8, usize::MAX);
     let rows = Rows::new(10, |_| {});
     cache.changed(&home("t"), &[memory(50, "").item]);
-    assert!(cache.lookup(&home("t")).is_none());
+    assert!(cache.lookup(&home("t"), &Part::Whole).is_none());
     cache.load(&home("t"), &rows).expect("loads");
     let (gone, fresh) = (memory(0, "").item, memory(50, "later"));
     {
@@ -158,14 +158,14 @@ fn who_asks_finds_every_change_and_others_none() {
     }
     cache.changed(&home("t"), &[gone, fresh.item, gone]);
     cache.changed(&home("u"), &[memory(51, "").item]);
-    let behind = cache.lookup(&home("t")).expect("is there");
+    let behind = cache.lookup(&home("t"), &Part::Whole).expect("is there");
     assert_eq!((behind.complete, behind.behind), (true, 2));
     let handle = cache.load(&home("t"), &rows).expect("catches up");
     assert!(handle.index.read().contains(fresh.item) && !handle.index.read().contains(gone));
     assert_eq!((handle.index.read().len(), handle.behind), (10, 0));
     assert_eq!(cache.stats().loads, 1);
     cache.forget(&home("t"));
-    assert!(cache.lookup(&home("t")).is_none());
+    assert!(cache.lookup(&home("t"), &Part::Whole).is_none());
 }
 
 #[test]
@@ -175,9 +175,12 @@ fn an_index_that_nobody_asks_while_everything_changes_is_let_go() {
     cache.load(&home("t"), &rows).expect("loads");
     let items: Vec<Item> = (0..65).map(|number| memory(number, "").item).collect();
     cache.changed(&home("t"), &items[..64]);
-    assert_eq!(cache.lookup(&home("t")).map(|handle| handle.behind), Some(64));
+    assert_eq!(
+        cache.lookup(&home("t"), &Part::Whole).map(|handle| handle.behind),
+        Some(64)
+    );
     cache.changed(&home("t"), &items);
-    assert!(cache.lookup(&home("t")).is_none());
+    assert!(cache.lookup(&home("t"), &Part::Whole).is_none());
     assert_eq!((cache.stats().tenants, cache.stats().bytes), (0, 0));
 }
 
@@ -224,15 +227,15 @@ fn the_longest_unused_index_makes_room() {
     for name in ["a", "b"] {
         cache.load(&home(name), &rows).expect("loads");
     }
-    assert!(cache.lookup(&home("a")).is_some());
+    assert!(cache.lookup(&home("a"), &Part::Whole).is_some());
     cache.load(&home("c"), &rows).expect("loads");
-    let is_held = |name| cache.lookup(&home(name)).is_some();
+    let is_held = |name| cache.lookup(&home(name), &Part::Whole).is_some();
     assert!(is_held("a") && is_held("c") && !is_held("b"));
     assert_eq!((cache.stats().evictions, cache.stats().tenants), (1, 2));
     // One tenant above the budget stays: it must not be built again for each query.
     let tiny = IndexCache::new("test", 8, 1);
     tiny.load(&home("a"), &rows).expect("loads");
-    assert!(tiny.lookup(&home("a")).is_some());
+    assert!(tiny.lookup(&home("a"), &Part::Whole).is_some());
 }
 
 #[test]
@@ -241,7 +244,7 @@ fn a_failed_load_leaves_nothing_and_may_be_tried_again() {
     let mut rows = Rows::new(10, |_| {});
     rows.fails = true;
     assert!(cache.load(&home("t"), &rows).is_err());
-    assert!(cache.lookup(&home("t")).is_none());
+    assert!(cache.lookup(&home("t"), &Part::Whole).is_none());
     rows.fails = false;
     assert!(cache.load(&home("t"), &rows).is_ok());
     assert_eq!((cache.stats().loads, cache.stats().load_failures), (2, 1));
@@ -258,7 +261,7 @@ fn the_last_used_indexes_of_a_shard_come_first() {
     for home in [elsewhere(0), home("a"), home("b"), home("c"), elsewhere(2)] {
         cache.load(&home, &rows).expect("loads");
     }
-    cache.lookup(&home("a"));
+    cache.lookup(&home("a"), &Part::Whole);
     let used = |shard, most| cache.last_used(ShardId(shard), Duration::MAX, most);
     assert_eq!(used(1, 2), [tenant("a"), tenant("c")]);
     assert_eq!(used(1, 9).len(), 3);

@@ -8,7 +8,7 @@ use waggle_domain::base::id::{Item, MemoryId, TurnId};
 use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::Vector;
-use waggle_recall::index::{Document, Filter, IndexQuery, Preferences, QueryVector, StateFilter, TenantIndex};
+use waggle_recall::index::{Document, Filter, Focus, IndexQuery, Preferences, QueryVector, StateFilter, TenantIndex};
 use waggle_recall::rank::Tuning;
 
 const NOW: Millis = Millis(1_700_000_000_000);
@@ -162,7 +162,11 @@ pub(crate) fn assert_same(random: &mut Random, index: &TenantIndex, living: &BTr
             explain: true,
             tuning: &tuning,
         };
-        assert_eq!(index.search(&query), rebuilt.search(&query), "{text}");
+        assert_eq!(
+            index.search(&query, Focus::default()),
+            rebuilt.search(&query, Focus::default()),
+            "{text}"
+        );
         let nearest = |index: &TenantIndex| {
             let found = index.nearest(&text, &vector.components, 0.01, &filter, 5);
             Vec::from_iter(found.into_iter().map(|(_, cosine)| cosine))

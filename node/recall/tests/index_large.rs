@@ -7,7 +7,7 @@ use parking_lot::RwLock;
 use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::graph::memory::Vector;
 use waggle_recall::encoder::{self, DIMENSIONS};
-use waggle_recall::index::{Document, Filter, IndexQuery, Preferences, QueryVector, TenantIndex};
+use waggle_recall::index::{Document, Filter, Focus, IndexQuery, Preferences, QueryVector, TenantIndex};
 use waggle_recall::rank::Tuning;
 
 use crate::index_search::{MODEL, NOW, memory};
@@ -50,22 +50,25 @@ fn top_ten(index: &TenantIndex, topic: u32, project: &str, exact_scan_max: usize
         projects: Some(vec![project.to_owned()]),
         ..Filter::current(NOW)
     };
-    let answer = index.search(&IndexQuery {
-        text: "",
-        vector: Some(QueryVector {
-            components: &vector.components,
-            scale: vector.scale,
-        }),
-        filter: &filter,
-        prefer: Preferences::default(),
-        now: NOW,
-        limit: 10,
-        explain: false,
-        tuning: &Tuning {
-            exact_scan_max,
-            ..Tuning::default()
+    let answer = index.search(
+        &IndexQuery {
+            text: "",
+            vector: Some(QueryVector {
+                components: &vector.components,
+                scale: vector.scale,
+            }),
+            filter: &filter,
+            prefer: Preferences::default(),
+            now: NOW,
+            limit: 10,
+            explain: false,
+            tuning: &Tuning {
+                exact_scan_max,
+                ..Tuning::default()
+            },
         },
-    });
+        Focus::default(),
+    );
     answer.hits.into_iter().map(|hit| hit.item).collect()
 }
 

@@ -6,7 +6,7 @@ use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::Vector;
 use waggle_recall::index::{
-    Document, Filter, IndexAnswer, IndexQuery, Items, Preferences, QueryVector, StateFilter, TenantIndex,
+    Document, Filter, Focus, IndexAnswer, IndexQuery, Items, Preferences, QueryVector, StateFilter, TenantIndex,
 };
 use waggle_recall::rank::Tuning;
 
@@ -78,19 +78,22 @@ fn index(documents: &[Document]) -> TenantIndex {
 
 fn ask_with(index: &TenantIndex, text: &str, filter: &Filter, vector: Option<&Vector>) -> IndexAnswer {
     let tuning = Tuning::default();
-    index.search(&IndexQuery {
-        text,
-        vector: vector.map(|vector| QueryVector {
-            components: &vector.components,
-            scale: f32::from_bits(vector.scale_bits),
-        }),
-        filter,
-        prefer: Preferences::default(),
-        now: NOW,
-        limit: 50,
-        explain: true,
-        tuning: &tuning,
-    })
+    index.search(
+        &IndexQuery {
+            text,
+            vector: vector.map(|vector| QueryVector {
+                components: &vector.components,
+                scale: f32::from_bits(vector.scale_bits),
+            }),
+            filter,
+            prefer: Preferences::default(),
+            now: NOW,
+            limit: 50,
+            explain: true,
+            tuning: &tuning,
+        },
+        Focus::default(),
+    )
 }
 
 fn ask(index: &TenantIndex, text: &str) -> Vec<u8> {
@@ -496,16 +499,19 @@ fn the_limit_is_honoured_and_is_no_floor() {
     let tuning = Tuning::default();
     let filter = Filter::current(NOW);
     for (limit, expected) in [(5, 5), (20, 20), (50, 50), (200, 60)] {
-        let answer = index.search(&IndexQuery {
-            text: "wombat",
-            vector: None,
-            filter: &filter,
-            prefer: Preferences::default(),
-            now: NOW,
-            limit,
-            explain: false,
-            tuning: &tuning,
-        });
+        let answer = index.search(
+            &IndexQuery {
+                text: "wombat",
+                vector: None,
+                filter: &filter,
+                prefer: Preferences::default(),
+                now: NOW,
+                limit,
+                explain: false,
+                tuning: &tuning,
+            },
+            Focus::default(),
+        );
         assert_eq!(answer.hits.len(), expected);
     }
 }
@@ -588,8 +594,11 @@ fn a_preference_decides_between_near_equals_only() {
         explain: false,
         tuning: &tuning,
     };
-    assert_eq!(numbers(&index.search(&query("wombat news")))[..2], [2, 1]);
-    assert_eq!(numbers(&index.search(&query("wombat burrow")))[0], 3);
+    assert_eq!(
+        numbers(&index.search(&query("wombat news"), Focus::default()))[..2],
+        [2, 1]
+    );
+    assert_eq!(numbers(&index.search(&query("wombat burrow"), Focus::default()))[0], 3);
 }
 
 #[test]

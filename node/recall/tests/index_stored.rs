@@ -76,9 +76,13 @@ impl Owner {
         if scrubs {
             index.scrub()?;
         } else if index.is_complete() {
-            index.flush(&mut read)?;
+            index.flush(&mut read, &|_| Default::default())?;
         } else {
-            index.build(&mut index.missing(self.rows.keys().copied().collect())?, &mut read)?;
+            index.build(
+                &mut index.missing(self.rows.keys().copied().collect())?,
+                &mut read,
+                &|_| Default::default(),
+            )?;
         }
         Ok(index.encode())
     }

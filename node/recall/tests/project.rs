@@ -2,9 +2,10 @@
 
 use waggle_domain::base::kind::Kind;
 use waggle_domain::governance::permissions::Permissions;
-use waggle_recall::briefing::{Budget, compose_within, nearest_lines, page, profile_within};
+use waggle_domain::graph::memory::Memory;
+use waggle_recall::briefing::{Budget, compose, nearest_to, page, profile};
 use waggle_recall::index::Filter;
-use waggle_recall::pipeline::Request;
+use waggle_recall::pipeline::{Request, Source};
 use waggle_recall::project::Summaries;
 
 use crate::index_equals_rebuild::Random;
@@ -24,6 +25,13 @@ fn shop() -> Request {
     let mut request = Request::new("", NOW);
     request.scope.project = "shop".to_owned();
     request
+}
+
+/// A rule that somebody has just written.
+fn new_rule(source: Source<'_>) -> Memory {
+    let mut rule = page(source, &shop(), "", false).lines.remove(0);
+    "Give depths in metres".clone_into(&mut rule.content);
+    rule
 }
 
 fn tenant() -> Tenant {
@@ -51,7 +59,7 @@ fn store_many(tenant: &mut Tenant, random: &mut Random, rank: usize, count: u64)
 }
 
 fn page_of(tenant: &Tenant) -> (Vec<String>, usize) {
-    let page = tenant.read(None, false, |source| page(source, &shop()));
+    let page = tenant.read(None, false, |source| page(source, &shop(), "", true));
     (page.lines.into_iter().map(|line| line.content).collect(), page.omitted)
 }
 
@@ -95,13 +103,13 @@ fn every_list(tenant: &Tenant) -> String {
             ..Filter::current(NOW)
         };
         let all = Summaries::select(source.rows, source.index, &filter);
-        let composed = compose_within(source, &shop(), &[], Budget::default());
+        let composed = compose(source, &shop(), &[], Budget::default());
         assert!(!composed.briefing.conflicts.is_empty());
         let lists = (
-            page(source, &shop()),
+            page(source, &shop(), "", true),
             (composed.briefing.sections, composed.omitted),
-            profile_within(source, &shop(), 0),
-            nearest_lines(source, &shop(), None, &[]),
+            profile(source, &shop(), 0),
+            nearest_to(source, &shop(), &new_rule(source), None, &[], false).memories,
             [all.newest(), all.last_changed(), all.most_linked()],
             all.conflicts(true),
         );
@@ -134,7 +142,7 @@ fn a_briefing_grows_with_its_budget_counts_the_rest_and_keeps_an_old_trap_first(
         for bytes in [800, 8_000, 200_000] {
             let mut budget = Budget::default();
             budget.bytes = bytes;
-            let composed = compose_within(source, &shop(), &[], budget);
+            let composed = compose(source, &shop(), &[], budget);
             let lines = Vec::from_iter(composed.briefing.memories.into_iter().map(|memory| memory.content));
             assert!(lines.len() > before.len() && lines.starts_with(&before));
             assert!(lines[0].starts_with("r1") && lines.is_sorted_by_key(|line| line[..2].to_owned()));
@@ -143,7 +151,7 @@ fn a_briefing_grows_with_its_budget_counts_the_rest_and_keeps_an_old_trap_first(
         }
         assert_eq!(before.len(), 351);
         for (bytes, expected) in [(0, (150, 181)), (50_000, (331, 0))] {
-            let (lines, omitted) = profile_within(source, &shop(), bytes);
+            let (lines, omitted) = profile(source, &shop(), bytes);
             assert_eq!((lines.len(), omitted), expected);
         }
     });
@@ -158,7 +166,7 @@ fn an_old_rule_is_near_its_successor_and_returns_when_it_is_stated_again() {
     store_many(&mut tenant, &mut Random(1), 0, 330);
     let successor = request("Give depths in metres").vector;
     let nearest = tenant.read(None, false, |source| {
-        nearest_lines(source, &shop(), successor.as_ref(), &[])
+        nearest_to(source, &shop(), &new_rule(source), successor.as_ref(), &[], false).memories
     });
     assert_eq!(nearest[0].content, RULE);
     assert!(!page_of(&tenant).0.contains(&RULE.to_owned()));
@@ -174,8 +182,8 @@ fn no_count_includes_a_line_that_the_reader_may_not_see() {
     }
     let permissions = Permissions::parse(&["read=shop"]).expect("a rule");
     tenant.read(Some(&permissions), false, |source| {
-        let page = page(source, &shop());
-        let composed = compose_within(source, &shop(), &[], Budget::default());
+        let page = page(source, &shop(), "", true);
+        let composed = compose(source, &shop(), &[], Budget::default());
         assert_eq!((page.lines.len(), page.omitted, composed.omitted), (1, 0, 0));
     });
 }

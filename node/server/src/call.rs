@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use waggle_config::limits::REQUEST_ID_BYTES_MAX;
 use waggle_config::runtime::fair_queue::Flow;
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{Principal, RequestId, TenantId};
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::governance::permissions::{Permissions, Right};
@@ -64,6 +63,7 @@ pub(crate) struct Written {
 impl Call {
     /// Checks that the caller named everything and that this tenant's shard is here.
     pub(crate) fn new(engine: &Arc<Engine>, context: Option<CallContext>) -> Result<Self, CallError> {
+        engine.require_served()?;
         let context = context.ok_or_else(|| CallError::invalid("context", "is missing"))?;
         let tenant: TenantId = context
             .tenant
@@ -102,11 +102,7 @@ impl Call {
         });
         let principal = Principal(context.principal);
         let request = (!context.request_id.is_empty()).then(|| Request {
-            id: if placement.may_use(FormatVersion::THIRD) {
-                RequestId::scoped(&principal, &context.request_id)
-            } else {
-                RequestId(context.request_id)
-            },
+            id: RequestId::scoped(&principal, &context.request_id),
             arguments: context.arguments_fingerprint,
         });
         Ok(Self {
@@ -156,11 +152,6 @@ impl Call {
         self.with_access(ReadAccess::WholeTenant)
             .read_few(move |_, rows| Ok(caller.view(rows)))
             .await
-    }
-
-    /// Whether apply stores the facts of lines.
-    pub(crate) fn stores_facts(&self) -> bool {
-        self.engine.require_format(FormatVersion::SEVENTH).is_ok()
     }
 
     pub(crate) fn is_own(&self, author: &Principal) -> bool {

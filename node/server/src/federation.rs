@@ -177,6 +177,7 @@ impl Site {
     /// Runs a call on this node. An error is this site's and may pass; a peer's fault travels inside the reply.
     pub(crate) fn handle(&self, call: Call) -> BoxFuture<'_, Result<Reply, CallError>> {
         Box::pin(async move {
+            self.engine.require_served()?;
             self.learn_registry(call.registry_version).await?;
             let shard = self.shard_of(&call)?;
             let session = || self.network.session(&call.peer).ok_or(Code::Connection);

@@ -29,7 +29,7 @@ use waggle_domain::cluster::meta::ShardId;
 use waggle_shard::ShardHandle;
 
 use crate::engine::Engine;
-pub(crate) use crate::legacy::sentences::Sentences;
+pub(crate) use crate::migrate::sentences::Sentences;
 pub(crate) use expiry::{Files, RequestIds};
 pub(crate) use gauges::Gauges;
 pub(crate) use key_expiry::KeyExpiry;
@@ -68,6 +68,9 @@ impl Jobs {
         let engine = Arc::clone(&self.engine);
         let board = Arc::clone(&self.board);
         let running = async move {
+            if J::WAITS_FOR_RAISE {
+                engine.until_served().await;
+            }
             // A round that is under way would keep trying until its deadline.
             tokio::select! {
                 () = supervised => {}

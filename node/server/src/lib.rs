@@ -18,7 +18,7 @@ mod federation;
 mod guards;
 mod health;
 mod jobs;
-mod legacy;
+mod migrate;
 mod node;
 mod plan;
 mod relay;

@@ -49,6 +49,7 @@ use crate::jobs::retention::RetentionRuns;
 use crate::jobs::scrub::{Scrubber, Scrubs};
 use crate::jobs::sweep::Sweeps;
 use crate::jobs::{self, Jobs};
+use crate::migrate::raise::Raise;
 use crate::relay::RelayLayer;
 use crate::rpc::{
     ApprovalCalls, ArchiveCalls, AuditCalls, BackupCalls, ClusterCalls, ErasureCalls, HealthCalls, HistoryCalls,
@@ -284,6 +285,11 @@ impl Node {
         self.site.public_host.get_or_init(|| host.to_owned());
     }
 
+    /// Lets this node raise old data to the oldest format that is served, whenever it leads the meta shard.
+    pub fn start_raising(&self) {
+        self.jobs.start(Raise(Arc::clone(&self.engine)));
+    }
+
     /// Finalizes the newest format if this node is the whole cluster. Older releases cannot open the data afterwards.
     pub fn finalize_if_alone(&self) -> BoxFuture<'_, Result<(), Status>> {
         Box::pin(async { Ok(self.engine.finalize_if_alone().await?) })
@@ -324,7 +330,7 @@ impl Node {
     }
 
     /// Ends streams of other processes that would last as long as their connections. The server can be stopped after it.
-    pub fn end_streams(&self) {
+    pub(crate) fn end_streams(&self) {
         self.engine.ending.cancel();
     }
 
@@ -394,7 +400,7 @@ impl Node {
     }
 
     /// The same, and beside them the service for other nodes.
-    pub fn services_with_cluster(&self, admit: Admit) -> Routes {
+    pub(crate) fn services_with_cluster(&self, admit: Admit) -> Routes {
         let cluster = ClusterCalls {
             scrubs: Arc::clone(&self.scrubs),
             site: Arc::clone(&self.site),
@@ -423,7 +429,7 @@ impl Node {
     }
 
     /// Whether a node has left the cluster for good, as far as this one has heard.
-    pub fn has_left(&self) -> impl Fn(NodeId) -> bool + Clone + Send + Sync + 'static + use<> {
+    pub(crate) fn has_left(&self) -> impl Fn(NodeId) -> bool + Clone + Send + Sync + 'static + use<> {
         let placement = Arc::clone(&self.engine.placement);
         move |node| {
             let placement = placement.load();

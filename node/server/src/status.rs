@@ -284,7 +284,7 @@ impl NodeStatus {
 
     /// Whether this node does its part, so that another one may be stopped: reads can be served (a full disk still serves them),
     /// and no replica that votes here is far behind.
-    pub fn is_ready(&self) -> bool {
+    pub(crate) fn is_ready(&self) -> bool {
         !self.is_gone
             && self.storage_fault.is_none()
             && !self.stands_still()

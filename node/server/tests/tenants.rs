@@ -11,7 +11,7 @@ use waggle_node::EngineOptions;
 use waggle_proto::wire::memory_service_client::MemoryServiceClient;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use waggle_proto::wire::{
-    CreateTenantRequest, PolicyRequest, ShardDigestRequest, StoreMemoryRequest, UpdateLinkRequest,
+    CreateTenantRequest, NodeStatusRequest, PolicyRequest, StoreMemoryRequest, UpdateLinkRequest,
 };
 
 #[tokio::test(flavor = "multi_thread")]
@@ -63,11 +63,17 @@ async fn a_write_that_arrives_after_its_tenant_was_deleted_stays_out_of_the_log(
         ..PolicyRequest::default()
     };
     meta.administer_policy(deletion).await.unwrap();
-    let position = ShardDigestRequest {
-        shard: hosted.shard().0,
-        applied_index_min: 0,
+    let shard = hosted.shard().0;
+    let applied = async |meta: &mut MetaServiceClient<_>| {
+        let status = meta.node_status(NodeStatusRequest {}).await.unwrap().into_inner();
+        status
+            .shards
+            .iter()
+            .find(|one| one.shard == shard)
+            .unwrap()
+            .applied_index
     };
-    let before = meta.shard_digest(position).await.unwrap().into_inner().applied_index;
+    let before = applied(&mut meta).await;
 
     for number in 0..WRITES {
         let store = StoreMemoryRequest {
@@ -92,7 +98,7 @@ async fn a_write_that_arrives_after_its_tenant_was_deleted_stays_out_of_the_log(
             assert!(refusal.message().contains("acme"), "{refusal}");
         }
     }
-    let after = meta.shard_digest(position).await.unwrap().into_inner().applied_index;
+    let after = applied(&mut meta).await;
     assert!(after - before < WRITES, "the log grew from {before} to {after}");
     drop((meta, memory));
     hosted.end().await;

@@ -43,8 +43,6 @@ pub use ports::{
     ApplyObserver, CHECKPOINT_AUTHOR, CallKind, Clock, Frame, NoObserver, NoRemote, SnapshotFiles, StateStore, Storage,
     Target, Transaction, Transport, TransportError,
 };
-// Their released names.
-pub use ports::{Transport as Wire, TransportError as WireError};
 pub use propose::Proposal;
 pub use replica::{Config, Origin, Ports, ReplicaConfig, Shards};
 pub use settings::Settings;

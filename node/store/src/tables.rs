@@ -351,7 +351,7 @@ fn row_of(kind: KeyKind, key: &Key, value: &[u8]) -> Result<Row, Fault> {
 }
 
 fn hex(bytes: &[u8]) -> String {
-    bytes.iter().take(64).map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&bytes[..bytes.len().min(64)])
 }
 
 #[cfg(test)]

@@ -67,12 +67,6 @@ impl Database {
         Ok(bytes)
     }
 
-    /// About how many bytes the rows and the log of a shard take in table files. What is still in memtables does not
-    /// count.
-    pub fn approximate_bytes(&self, shard: ShardId) -> Result<u64, Fault> {
-        self.approximate_bytes_in(shard, &Family::ALL)
-    }
-
     /// The same of the rows alone.
     pub(crate) fn approximate_rows_bytes(&self, shard: ShardId) -> Result<u64, Fault> {
         self.approximate_bytes_in(shard, &Family::ROWS)

@@ -270,8 +270,8 @@ fn usage_counts_what_is_there() {
     let database = open(&directory, Start::Known(IDENTITY));
     let usage = database.usage().unwrap();
     assert!(usage.table_bytes > 1_000 && usage.live_bytes > 1_000, "{usage:?}");
-    assert!(database.approximate_bytes(ShardId(1)).unwrap() > 0);
-    assert_eq!(database.approximate_bytes(ShardId(2)).unwrap(), 0);
+    assert!(database.size_of(ShardId(1), None).unwrap() > 0);
+    assert_eq!(database.size_of(ShardId(2), None).unwrap(), 0);
 }
 
 #[test]

@@ -9,6 +9,7 @@ use super::field::persisted;
 use super::generated as pb;
 use super::generated::{federate, federation_row as row, share_rules};
 use super::malformed::{Malformed, texts};
+use super::message::needed;
 use super::message::{Persisted, from_messages, optional, to_messages};
 
 impl Persisted for Rules {
@@ -42,7 +43,25 @@ impl Persisted for BTreeSet<String> {
     }
 }
 
-persisted!(Terms as pb::FeedTerms, "terms" { ours, theirs, sources });
+impl Persisted for Terms {
+    type Message = pb::FeedTerms;
+
+    fn to_message(&self) -> Self::Message {
+        pb::FeedTerms {
+            ours: Some(self.ours.to_message()),
+            theirs: Some(self.theirs.to_message()),
+            sources: self.stored_sources().as_ref().map(Persisted::to_message),
+        }
+    }
+
+    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
+        Ok(Self {
+            ours: needed("terms.ours", m.ours)?,
+            theirs: needed("terms.theirs", m.theirs)?,
+            ..Self::of_stored_sources(optional(m.sources)?)
+        })
+    }
+}
 
 persisted!(Coverage as row::Coverage, "coverage" { terms, until, restarted_at });
 
@@ -73,4 +92,31 @@ impl Persisted for PeerView {
 
 persisted!(Reach as row::Reach, "reach" { peers, is_owed });
 
-persisted!(Pulled as federate::NotePull, "pull" { rules, sources, from, refused });
+impl Persisted for Pulled {
+    type Message = federate::NotePull;
+
+    fn to_message(&self) -> Self::Message {
+        let terms = Terms {
+            sources: self.sources.clone(),
+            capabilities: self.capabilities,
+            ..Terms::default()
+        };
+        federate::NotePull {
+            rules: Some(self.rules.to_message()),
+            sources: terms.stored_sources().as_ref().map(Persisted::to_message),
+            from: Some(self.from.to_message()),
+            refused: self.refused,
+        }
+    }
+
+    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
+        let terms = Terms::of_stored_sources(optional(m.sources)?);
+        Ok(Self {
+            rules: needed("pull.rules", m.rules)?,
+            sources: terms.sources,
+            capabilities: terms.capabilities,
+            from: needed("pull.from", m.from)?,
+            refused: m.refused,
+        })
+    }
+}

@@ -270,7 +270,7 @@ pub fn placement_of(message: wire::Placement) -> Result<Placement, BadField> {
             .map(move_of)
             .collect::<Result<_, BadField>>()?,
         next_move: message.next_move.max(1),
-        format: format_version_of(message.format),
+        format: format_of(message.format),
         secret_marks: message.secret_marks,
     })
 }
@@ -392,15 +392,15 @@ fn weight_of(percent: u32) -> Result<u32, BadField> {
 }
 
 /// Reads a format version; a release that knows none sends 0.
-fn format_version_of(number: u32) -> FormatVersion {
+pub fn format_of(number: u32) -> FormatVersion {
     FormatVersion(number.max(FormatVersion::FIRST.0))
 }
 
 /// Reads what a release supports.
 fn format_range_of(lowest: u32, highest: u32) -> FormatRange {
     FormatRange {
-        lowest: format_version_of(lowest),
-        highest: format_version_of(highest),
+        lowest: format_of(lowest),
+        highest: format_of(highest),
     }
 }
 

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use waggle_domain::governance::members::{Access, Change, Entry, Member};
+use waggle_domain::governance::members::{Access, Change, Member};
 use waggle_domain::governance::projects::{self, Decision, Edit, Projects};
 use waggle_domain::state::tables::Row;
 
 use super::BadField;
 use super::generated::federation::decisions;
 use super::generated::project_edits::edit::Kind;
-use super::generated::{EditedProjects, MembersChange, Membership, ProjectEdits, ProjectEntry};
+use super::generated::{EditedProjects, MembersChange, Membership, ProjectEdits};
 use crate::log::{RowKind, decode_row, encode_row};
 
 fn words(members: &BTreeSet<Member>) -> Vec<String> {
@@ -28,29 +28,6 @@ impl From<Membership> for projects::Membership {
             member_as: known(&stated.member_as),
             are_groups_unconfirmed: stated.are_groups_unconfirmed,
             destinations: stated.destinations,
-        }
-    }
-}
-
-impl From<&Entry> for ProjectEntry {
-    fn from(entry: &Entry) -> Self {
-        Self {
-            name: entry.name.clone(),
-            access: entry.access as u32,
-            members: words(&entry.members),
-            is_suspended: entry.is_suspended,
-        }
-    }
-}
-
-impl From<ProjectEntry> for Entry {
-    fn from(entry: ProjectEntry) -> Self {
-        Self {
-            name: entry.name,
-            access: Access::from_number(entry.access.into()),
-            members: known(&entry.members),
-            pattern: None,
-            is_suspended: entry.is_suspended,
         }
     }
 }

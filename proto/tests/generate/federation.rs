@@ -153,6 +153,7 @@ impl Draw {
             ours: self.rules(),
             theirs: self.rules(),
             sources: self.maybe(|draw| [draw.site()].into()),
+            ..Terms::default()
         }
     }
 
@@ -181,6 +182,7 @@ impl Draw {
         Action::NotePull(Box::new(Pulled {
             rules: self.rules(),
             sources: self.maybe(|draw| [draw.site()].into()),
+            capabilities: None,
             from: self.checkpoint(),
             refused: self.u32(),
         }))

@@ -12,7 +12,7 @@ use waggle_domain::federation::{Peer, Record, RecordKey, Shipped, Validity, Valu
 use waggle_domain::graph::memory::{Memory, Vector, VectorDraft};
 use waggle_federation::tls::{self, SiteKey};
 use waggle_federation::{Code, connect, frame, quinn};
-use waggle_proto::wire::federation::{Batch, Checkpoint, Inventory, Response, Summary};
+use waggle_proto::wire::federation::{Batch, Checkpoint, Inventory, Request, Response, Summary};
 use waggle_proto::wire::site::Verified;
 use waggle_tests::server::Dev;
 use waggle_tests::site::{Site, eventually};
@@ -262,10 +262,12 @@ async fn bad_records_are_quarantined_and_the_rest_is_merged() -> Result<()> {
     }];
     let inventory = Response {
         inventory: Some(Inventory { records, next: None }),
+        format: 9,
         ..Response::default()
     };
     let outbound = Response {
         verified: Some(Verified::default()),
+        format: 9,
         ..Response::default()
     };
     let (verified, ()) = tokio::try_join!(
@@ -429,6 +431,46 @@ impl rustls::client::ResolvesClientCert for NoCertificate {
     fn has_certs(&self) -> bool {
         false
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_crosses_with_a_peer_below_format_9_until_it_is_upgraded() -> Result<()> {
+    let scene = Scene::new().await?;
+    for format in [0, 8] {
+        let request = Request {
+            format,
+            known_names: Some(0),
+            ..FakePeer::everything("dev")
+        };
+        let refused = scene.peer.ask(request).await?;
+        assert_eq!(
+            (refused.error.as_str(), refused.batch, refused.rules),
+            ("peer_outdated", None, None)
+        );
+    }
+
+    let planted = [scene.memory(1, |_| {})];
+    let (mut send, from) = scene.peer.next_pull().await?;
+    let outdated = Response {
+        format: 8,
+        ..response(batch(from, &planted))
+    };
+    frame::write(&mut send, outdated).await?;
+    eventually(async || {
+        let feed = scene.site.feed("fake").await?;
+        let error = feed["error"].as_str().unwrap_or_default();
+        ensure!(
+            error.contains("the link is paused") && error.contains("upgrade that site"),
+            "{feed}"
+        );
+        Ok(())
+    })
+    .await?;
+    assert!(!scene.site.export().await?.contains("planted 1"));
+
+    let _next = scene.deliver(&planted).await?;
+    assert!(scene.site.export().await?.contains("planted 1"));
+    scene.dev.stop()
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use tokio::time::timeout;
+use waggle_domain::base::format::FormatVersion;
 use waggle_domain::federation::{Peer, Shipped};
 use waggle_federation::quinn::{Connection, SendStream};
 use waggle_federation::tls::SiteKey;
@@ -68,7 +69,7 @@ impl FakePeer {
             tenant: tenant.into(),
             rules: vec![rule],
             sources: None,
-            format: 6,
+            format: FormatVersion::SERVED_MIN.0,
             has_team_rule: false,
             sends: Vec::new(),
             known_names: None,
@@ -139,6 +140,8 @@ pub(super) fn batch(from: Checkpoint, records: &[Shipped]) -> Batch {
         head: to.sequence,
         records: records.iter().map(encode_shipped).collect(),
         fetched: 1,
+        has_attributes: true,
+        has_facts: true,
         ..Batch::default()
     }
 }
@@ -146,6 +149,7 @@ pub(super) fn batch(from: Checkpoint, records: &[Shipped]) -> Batch {
 pub(super) fn response(batch: Batch) -> Response {
     Response {
         batch: Some(batch),
+        format: FormatVersion::SERVED_MIN.0,
         ..Response::default()
     }
 }

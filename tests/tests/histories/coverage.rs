@@ -20,12 +20,12 @@ const COMMANDS: &[(InHistories, &str)] = &[
     (Step("undo"), "trash restore"),
     (Step("empty_trash"), "trash empty"),
     (Step("erase_text"), "erase"),
-    (Step("restrict"), "project add, repository add"),
-    (Step("add_member"), "project members, repository members"),
-    (Step("open"), "project open, repository open"),
-    (Step("rename"), "project rename, repository rename"),
-    (Step("finish_project"), "project finish, repository finish"),
-    (Step("remove_project"), "project remove, repository remove"),
+    (Step("restrict"), "project add"),
+    (Step("add_member"), "project members"),
+    (Step("open"), "project open"),
+    (Step("rename"), "project rename"),
+    (Step("finish_project"), "project finish"),
+    (Step("remove_project"), "project remove"),
     (Step("add_page"), "import"),
     (Step("remove_source"), "source remove"),
     (Step("export"), "export"),
@@ -41,7 +41,7 @@ const COMMANDS: &[(InHistories, &str)] = &[
     (Reader("replay"), "memory show, replay"),
     (Reader("trash"), "trash list"),
     (Exempt("It runs in a coding client or its repository, which the histories lack. They send what its hooks send."),
-     "agent-hook, connect, disconnect, setup, init, mcp, memory recheck, project confirm, repository confirm"),
+     "agent-hook, connect, disconnect, setup, init, mcp, memory recheck, project confirm"),
     (Exempt("It only calls routes that the table of routes exempts."),
      "approval decide, approval list, approval show, curate, curate undo, page confirm, page edit, page export, page hide, page pin, \
       page restore, page retire, page show, page trap, page unpin, source list, source show, transcript delete, transcript list, \
@@ -63,7 +63,7 @@ const COMMANDS: &[(InHistories, &str)] = &[
       create-api-key, debug bundle, doctor, explain, features, hooks check, hooks transcript-extractor, key create, key list, key revoke, \
       key rotate, list-api-keys, list-audit-events, list-retention-runs, login, logout, man-pages, model check, model pull, person add, \
       person demote, person edit, person invite, person list, person promote, person remove, policy explain, policy show, \
-      project describe, project list, quota set, quota show, redaction test, repository describe, repository list, retention runs, \
+      project describe, project list, quota set, quota show, redaction test, retention runs, \
       retention status, retention-status, revoke-api-key, site list, status, tenant list, tenant show, top, version, whoami"),
 ];
 

@@ -2,7 +2,6 @@
 
 use anyhow::{Result, ensure};
 use serde_json::json;
-use waggle_tests::cluster::Cluster;
 use waggle_tests::operator::Operator;
 use waggle_tests::site::eventually;
 use waggle_tests::world::World;
@@ -61,50 +60,6 @@ async fn one_command_removes_and_erases_a_leaver_under_every_key() -> Result<()>
         first.id()
     );
     world.stop()
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_upgrade_makes_a_rotation_chain_one_unclaimed_person() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut cluster = Cluster::start_in(&folder.path().join("data"), 3, 1, &[("WAGGLE_TEST_FORMAT_MAX", "3")])?;
-    cluster.whole().await?;
-    let operator = Member::operator(&cluster.dev)?;
-    let (old, namesake) = (operator.hire("ana", &GRAPH).await?, operator.hire("ana", &GRAPH).await?);
-    let new = operator.rotate(&old).await?;
-    assert!(new.created["person"].is_null());
-    for node in 1..=3 {
-        cluster.stop_node(node)?;
-        cluster.claim_format(node, 4);
-        cluster.start_node(node)?;
-        cluster.whole().await?;
-    }
-    cluster.set("WAGGLE_TEST_FORMAT_MAX", "4");
-    cluster.stop_gateway(1)?;
-    cluster.start_gateway(1)?;
-    cluster.gateway_is_ready(1).await?;
-    eventually(async || cluster.post("/api/admin/cluster/finalize-upgrade", &json!({})).await).await?;
-    let person = async |member: &Member| {
-        eventually(async || {
-            let me = member.get("/api/me").await?;
-            ensure!(me["person"]["name"] == "ana" && me["kind"] == "unclaimed", "{me}");
-            Ok(me["person"]["id"].clone())
-        })
-        .await
-    };
-    assert_eq!(person(&old).await?, person(&new).await?);
-    assert_ne!(person(&old).await?, person(&namesake).await?);
-    assert!(new.store(".personal", "fact", "My dentist is in Ghent").await.is_err());
-    assert_eq!(
-        new.status("POST /api/me/claim", json!({})).await?,
-        400,
-        "the old key still works"
-    );
-    cluster
-        .delete(&format!("/api/admin/keys/{}", text(&old.created, "/key_id")))
-        .await?;
-    assert_eq!(new.call("POST /api/me/claim", json!({})).await?["kind"], "person");
-    new.store(".personal", "fact", "My dentist is in Ghent").await?;
-    cluster.stop()
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,7 +1,11 @@
 //! What a writer and an administrator are told about readers, and what keeps text from the wrong ones.
 
 use anyhow::Result;
+use anyhow::{Context as _, bail};
 use serde_json::{Value, json};
+use waggle_domain::graph::attributes::extension;
+use waggle_domain::state::tables::{Key, Row, TenantKey};
+use waggle_tests::offline::Offline;
 use waggle_tests::server::Dev;
 use waggle_tests::world::World;
 
@@ -65,14 +69,27 @@ async fn a_placeholder_is_an_absent_argument_and_a_broken_call_is_refused() -> R
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_administrator_keeps_an_earlier_note_from_end_users() -> Result<()> {
-    // Format 5 has no audiences, so its note without a project is like one of an earlier release.
     let folder = tempfile::tempdir()?;
-    let dev = Dev::start_in(&folder.path().join("data"), &[], &[("WAGGLE_TEST_FORMAT_MAX", "5")])?;
+    let data = folder.path().join("data");
+    let dev = Dev::start(&data)?;
     let service = Member::operator(&dev)?
         .issue(json!({"name": "job", "service": true}))
         .await?;
     let note = service.store("", "rule", "Never deploy on Fridays").await?;
     dev.stop()?;
+    // An earlier release stored such a note without an audience.
+    let offline = Offline::open(&data)?;
+    let id = text(&note, "/id").parse().ok().context("an ID")?;
+    let key = Key::Tenant(offline.tenant.clone(), TenantKey::Memory(id));
+    offline.edit(|tables| {
+        let Some(Row::Memory(mut memory)) = tables.get(&key) else {
+            bail!("the note is not stored");
+        };
+        memory.tags = extension::visible(&memory.tags);
+        tables.put(key, Row::Memory(memory));
+        Ok(())
+    })?;
+    drop(offline);
     let team = Team::start_in(folder, "").await?;
     let customer = team.lead.for_user("shop/users/alice");
     let listed = async || anyhow::Ok(team.lead.get("/api/admin/team/end-user-notes").await?["notes"].take());

@@ -12,7 +12,6 @@ use super::repository::{read, report};
 const ARROWS: &[(&str, &[&str])] = &[
     ("waggle-domain", &[]),
     ("waggle-language", &["waggle-domain"]),
-    ("waggle-memory", &["waggle-domain", "waggle-language", "waggle-recall"]),
     ("waggle-proto", &["waggle-domain", "waggle-compress"]),
     ("waggle-config", &["waggle-domain"]),
     ("waggle-compress", &[]),
@@ -290,7 +289,7 @@ fn the_domain_links_no_language_rule_and_the_client_no_server() -> Result<()> {
             &[NOT_IN_MEMORY, &["waggle-language", "rust-stemmers"]].concat()[..],
         ),
         ("waggle-client", &server),
-        ("waggle", &["waggle-memory", "lopdf"]),
+        ("waggle", &["lopdf"]),
     ] {
         let linked = linked(package)?;
         assert!(linked.iter().any(|name| name == "uuid"), "{linked:?}");

@@ -38,10 +38,6 @@ fn the_domain_imports_only_modules_that_are_declared_earlier() -> Result<()> {
             .map(|later| format!("crate::{later}"));
         problems.extend(imports(&format!("domain/src/{layer}"), &later.collect::<Vec<_>>())?);
     }
-    problems.extend(imports(
-        "domain/src/legacy",
-        &["crate::apply".to_owned(), "crate::{".to_owned()],
-    )?);
     report(problems)
 }
 

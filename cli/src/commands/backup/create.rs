@@ -289,10 +289,6 @@ fn write(
             erasures.append(&page.erasures)
         })?;
     }
-    // A node of an earlier release does not tell its position.
-    if manifest.position.0.values().any(|next_index| *next_index == 0) {
-        manifest.position.0.clear();
-    }
     (manifest.rows, manifest.erasures) = (rows.finish()?, erasures.finish()?);
     manifest.finished_at = System::new().wall().0;
     lines.place(&mut manifest, parent_of(reader)?, &Continues::UNKNOWN);

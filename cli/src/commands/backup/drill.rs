@@ -86,7 +86,7 @@ fn once(args: &Args) -> Result<()> {
             ..BackupReport::default()
         };
         if !cluster.report(&report) {
-            print_error("warning: no node has recorded the result; nodes before 0.4.0 cannot");
+            print_error("warning: no node has recorded the result");
         }
     }
     let fields = done?;

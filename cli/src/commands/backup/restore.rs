@@ -163,14 +163,6 @@ pub(super) fn load<T>(
         other.tenant.is_none() && other.line() == backup.line() && knows_as_much
     });
     let goes_on = selection.at.is_some() && !is_returning && !is_outdated;
-    // The cluster was upgraded after the backup, and only format 5 can repeat its erasures. It needs no migration from format 4.
-    let mut formats = later
-        .iter()
-        .chain(goes_on.then_some(&backup))
-        .map(|other| other.head.as_ref().map_or(other.format, |head| head.format));
-    if old.format == FormatVersion::FOURTH && formats.any(|format| format > old.format.0) {
-        old.format = FormatVersion::FIFTH;
-    }
     let read = |of: &Manifest, part: &Part| part.read(&location, &of.id, &keys).map_err(|error| refused(&error));
     let unpacked = Cell::new(unpacked);
     let fork = serde_json::to_string(&Fork {
@@ -201,6 +193,7 @@ pub(super) fn load<T>(
             copied.context("nothing was restored")?;
             of_logs.extend(goes_on.then(|| unpacked.into_erasures(true)).transpose()?);
         }
+        rebuild.raise()?;
         let (continuous, full): (Vec<&Manifest>, Vec<&Manifest>) = later.iter().partition(|other| other.base.is_some());
         for other in continuous {
             print_error(&format!("reading the erasures of {}", summary(other)));
@@ -252,22 +245,4 @@ fn known_until(backup: &Manifest, moment: i64, later: &[&Manifest]) -> i64 {
         .iter()
         .filter(|other| other.tenant.is_none() || other.tenant == backup.tenant);
     whole.map(|other| other.known_until()).fold(moment, i64::max)
-}
-
-/// The cluster of the selected backup, and the time up to which its location knows erasures.
-pub(super) fn survey(selection: &Selection) -> Result<(String, Millis)> {
-    let catalog = Catalog::read(&Location::open_to_read(&selection.from)?)?;
-    let at_the_end = Selection {
-        id: Some(
-            Planner::new(selection, &catalog, System::new().wall())
-                .backup()?
-                .id
-                .clone(),
-        ),
-        at: None,
-        ..selection.clone()
-    };
-    let Plan { backup, later, .. } = Planner::new(&at_the_end, &catalog, System::new().wall()).plan()?;
-    let known_until = known_until(backup, backup.known_until(), &later);
-    Ok((backup.cluster_id.clone(), Millis(known_until)))
 }

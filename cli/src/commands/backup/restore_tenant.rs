@@ -1,7 +1,6 @@
 //! `waggle backup restore-tenant` and `undo-restore`. The command reads the backup; the cluster compares, stages and switches.
 
 mod erasures;
-mod legacy;
 mod members;
 mod report;
 
@@ -11,11 +10,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
+use backon::{BlockingRetryable as _, ConstantBuilder};
 use serde_json::{Value, json};
 use waggle_client::client::{Client, ClientArgs};
 use waggle_client::failure::{self, Failure};
 use waggle_client::output::OutputArgs;
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::governance::projects::Projects;
 use waggle_domain::graph::record::Record;
@@ -55,9 +54,6 @@ pub(crate) struct Args {
     /// Show what would change, and change nothing.
     #[arg(long)]
     dry_run: bool,
-    /// Before format 4, the gateway's public URL; --url is its admin listener's. Default: WAGGLE_URL, then the saved context.
-    #[arg(long, value_name = "URL")]
-    gateway_url: Option<String>,
     #[command(flatten)]
     client: ClientArgs,
     #[command(flatten)]
@@ -80,23 +76,6 @@ pub(super) fn run(mut args: Args) -> Result<()> {
     let cluster = patiently(|| admin.get("/api/admin/cluster"))?;
     args.selection.cluster_id = cluster["cluster_id"].as_str().map(str::to_owned);
     let (args, tenant) = (&args, args.selection.tenant.as_ref().context("pass --tenant")?);
-    let format = cluster["format_version"].as_u64();
-    let has_records = format >= Some(FormatVersion::FIFTH.0.into());
-    if args.erasures.are_given() && !has_records {
-        return Err(
-            Failure::new(failure::CONFLICT, "repeating or overriding an erasure needs format 5")
-                .next("run `waggle cluster finalize-upgrade`")
-                .into(),
-        );
-    }
-    if cluster["format_version"].as_u64() < Some(FormatVersion::FOURTH.0.into()) {
-        if args.dry_run {
-            return Err(Failure::new(failure::CONFLICT, "--dry-run needs format 4")
-                .next("run `waggle cluster finalize-upgrade`")
-                .into());
-        }
-        return legacy::run(args);
-    }
     let (source, target) = (
         Remote { admin: &admin, tenant },
         Remote {
@@ -118,11 +97,7 @@ pub(super) fn run(mut args: Args) -> Result<()> {
             .sum::<Result<u64>>()
     };
     let (has_source, erasures) = (source.erasures()?.is_some(), count_erasures()?);
-    let known = if has_records {
-        Erasures::fetch(&args.erasures, tenants)?
-    } else {
-        Erasures::default()
-    };
+    let known = Erasures::fetch(&args.erasures, tenants)?;
 
     let dir = scratch::directory()?;
     let returns_to = cluster["cluster_id"].as_str().filter(|_| has_source);
@@ -131,13 +106,7 @@ pub(super) fn run(mut args: Args) -> Result<()> {
         &args.selection,
         returns_to,
         &|backup, later| known.repeat(tenant, backup, later).map(|done| drop(repeated.set(done))),
-        |mut shape, fill| {
-            // The rows are only read out again, so the newest rules of erasure can apply to them.
-            shape.format = shape.format.max(if has_records {
-                FormatVersion::FIFTH
-            } else {
-                FormatVersion::FOURTH
-            });
+        |shape, fill| {
             let mut store = NewCluster::in_directory(dir.path().join("data")).unfinished(shape)?;
             fill(&mut store).map(|()| store)
         },
@@ -154,8 +123,7 @@ pub(super) fn run(mut args: Args) -> Result<()> {
     query.extend(
         ["searched_at", "peer_searched_at"]
             .into_iter()
-            .zip(repeated.searched_at.map(|at| at.0.to_string()))
-            .filter(|_| has_records),
+            .zip(repeated.searched_at.map(|at| at.0.to_string())),
     );
     let mut report = Report::new(exists, args.dry_run);
     let staged = backup.read_tenant(tenant, |rows| {
@@ -164,19 +132,17 @@ pub(super) fn run(mut args: Args) -> Result<()> {
         let is_rollback = exists && !is_copy && origin["source_cluster_id"] == cluster["cluster_id"];
         if is_rollback {
             members::warn_of_opened(&target, &of_backup)?;
-        } else if !of_backup.is_empty() && cluster["format_version"].as_u64() < Some(FormatVersion::EIGHTH.0.into()) {
-            return Err(members::needs_upgrade());
         }
         if !args.dry_run {
             target.begin(&number, exists)?;
             if !is_rollback {
                 members::restrict(&target, of_backup, is_copy.then_some(&source))?;
-                members::list(&target, rows, format)?;
+                members::list(&target, rows)?;
                 members::name_and_finish(&target, &projects, is_copy.then_some(&source))?;
             }
         }
         repeated.missing(rows).for_each(|record| report.leave_out(&record));
-        target.send_all(rows, format, &query, dir.path(), &mut report)
+        target.send_all(rows, &query, dir.path(), &mut report)
     })?;
     let again = format!("run this again with --replace {}", target.tenant);
     staged.map_err(|error| {
@@ -289,15 +255,7 @@ impl Remote<'_> {
     }
 
     /// Reads the next page while the cluster compares the last one.
-    fn send_all(
-        &self,
-        rows: TenantRows<'_>,
-        format: Option<u64>,
-        query: &[(&str, String)],
-        dir: &Path,
-        report: &mut Report,
-    ) -> Result<()> {
-        let with_passages = format >= Some(FormatVersion::FIFTH.0.into());
+    fn send_all(&self, rows: TenantRows<'_>, query: &[(&str, String)], dir: &Path, report: &mut Report) -> Result<()> {
         std::thread::scope(|scope| {
             let (sender, receiver) = std::sync::mpsc::sync_channel::<RestorePage>(0);
             let sending = scope.spawn(move || {
@@ -310,7 +268,7 @@ impl Remote<'_> {
             });
             let read = pages(rows, &mut |mut page| {
                 let hidden = |difference: &Difference| match difference {
-                    Difference::Put(Record::Turn(turn, _), _) if with_passages => {
+                    Difference::Put(Record::Turn(turn, _), _) => {
                         waggle_language::deleted::hidden_passages(rows, turn.id).map(Difference::Hide)
                     }
                     _ => None,
@@ -324,12 +282,8 @@ impl Remote<'_> {
                 page.contents.extend(more);
                 sender.send(page).ok().context("the upload has ended")
             });
-            let read = read.and_then(|()| {
-                if format < Some(FormatVersion::NINTH.0.into()) {
-                    return Ok(());
-                }
-                section_pages(rows, &mut |page| sender.send(page).ok().context("the upload has ended"))
-            });
+            let read = read
+                .and_then(|()| section_pages(rows, &mut |page| sender.send(page).ok().context("the upload has ended")));
             drop(sender);
             sending
                 .join()
@@ -378,17 +332,14 @@ impl Remote<'_> {
 
 /// Every call of a restore can be repeated.
 fn patiently(call: impl Fn() -> Result<Value>) -> Result<Value> {
-    let may_pass = |failure: Failure| {
+    let may_pass = |error: &anyhow::Error| {
+        let failure = Failure::from_error(error);
         failure
             .code
             .is_some_and(|code| code == "rate_limited" || failure.exit == failure::UNAVAILABLE)
     };
-    for _ in 1..ATTEMPTS_MAX {
-        match call() {
-            #[expect(clippy::disallowed_methods, reason = "an election or a rate limit passes with time")]
-            Err(error) if may_pass(Failure::from_error(&error)) => std::thread::sleep(Duration::from_secs(1)),
-            result => return result,
-        }
-    }
-    call()
+    let pauses = ConstantBuilder::new()
+        .with_delay(Duration::from_secs(1))
+        .with_max_times(ATTEMPTS_MAX - 1);
+    call.retry(pauses).when(may_pass).call()
 }

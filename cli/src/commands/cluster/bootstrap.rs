@@ -23,7 +23,7 @@ use waggle_node::TlsDial;
 
 use crate::commands::backup::{IdentityArgs, interval, restore_unattended};
 use crate::roles::rebuild::NewCluster;
-use crate::roles::{dev, init, prepare, shutdown};
+use crate::roles::{dev, init, shutdown};
 use waiting::{Creates, Peers};
 
 const SEED_BYTES_MIN: usize = 32;
@@ -84,8 +84,7 @@ struct Seed(String);
 
 impl Seed {
     fn read(path: &Path) -> Result<Self> {
-        let text = identity::read_secret(path)?;
-        let text = text.trim_start_matches('\u{feff}');
+        let text = identity::read_key(path)?;
         if text.len() < SEED_BYTES_MIN {
             let what = format!(
                 "the seed in {} is shorter than {SEED_BYTES_MIN} characters",
@@ -106,7 +105,7 @@ impl Seed {
         let foreign = if has_content(ca) && !certificates::is_from_seed(ca, &self.derive(CA_KEY))? {
             ca
         } else if has_content(pepper)
-            && std::fs::read(pepper)?.trim_ascii() != prepare::hex(&self.derive(PEPPER)).as_bytes()
+            && std::fs::read(pepper)?.trim_ascii() != hex::encode(&self.derive(PEPPER)).as_bytes()
         {
             pepper
         } else {
@@ -123,7 +122,7 @@ impl Seed {
 
     fn write_secrets(&self, pepper: &Path, cluster_secret: &Path) -> Result<()> {
         for (purpose, path) in [(PEPPER, pepper), (CLUSTER_SECRET, cluster_secret)] {
-            let text = format!("{}\n", prepare::hex(&self.derive(purpose)));
+            let text = format!("{}\n", hex::encode(&self.derive(purpose)));
             identity::write(path, text.as_bytes(), Access::Owner)?;
         }
         Ok(())

@@ -24,8 +24,6 @@ pub(super) struct SignIn {
     /// Only print the sign-in URL.
     #[arg(long)]
     no_open_browser: bool,
-    #[arg(long = "open-browser", hide = true, conflicts_with = "no_open_browser")]
-    _open_browser: bool,
     /// The loopback port that the browser returns to; 0 takes a free one.
     #[arg(long, value_name = "PORT", default_value_t = 0)]
     callback_port: u16,

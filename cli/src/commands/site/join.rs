@@ -71,7 +71,6 @@ pub(crate) struct AcceptArgs {
 }
 
 pub(super) fn invite(args: InviteArgs) -> Result<()> {
-    // An earlier release refuses a field that it does not know.
     let mut body = json!({"name": args.name.unwrap_or_default(), "addresses": args.addresses, "ttl_seconds": args.ttl});
     if args.team || !args.patterns.is_empty() {
         let proposal = Proposal {
@@ -106,7 +105,7 @@ pub(super) fn invite(args: InviteArgs) -> Result<()> {
     }
     peer.common.show(|_| Ok(response), |invited: Invited| {
         if let Some(shared) = invited.offer.and_then(|offer| offer.shared) {
-            eprintln!("{}", tables::shared(shared, false));
+            eprintln!("{}", tables::shared(shared));
         }
         let addresses = invited.addresses.join(", ");
         let (name, until) = (&peer.peer, &invited.expires_at);
@@ -125,13 +124,10 @@ pub(super) fn accept(args: AcceptArgs) -> Result<()> {
     } else {
         args.invitation
     };
-    let mut trial = json!({"invitation": text, "dry_run": true, "without_names": args.no_names});
-    let mut body = json!({"invitation": text});
-    // An earlier release refuses a field that it does not know.
-    if args.no_projects {
-        trial["without_projects"] = json!(true);
-        body["without_projects"] = json!(true);
-    }
+    let mut body = json!({"invitation": text, "without_projects": args.no_projects});
+    let mut trial = body.clone();
+    trial["dry_run"] = json!(true);
+    trial["without_names"] = json!(args.no_names);
     if args.dry_run {
         return args.common.show(|client| client.post(SITES, &trial), tables::offer);
     }

@@ -29,13 +29,10 @@ pub(super) fn offer(offer: Offer) -> String {
         "{peer} invites this site to share the tenant {}. These would be the rules here:\n\n{}\
          Stored data that arrives, as {peer} counted it {counted}: {} memories and {} turns. It can also change and delete what is shared.\n{listing}",
         terms.tenant,
-        shared(
-            Shared {
-                applied: true,
-                ..planned
-            },
-            false
-        ),
+        shared(Shared {
+            applied: true,
+            ..planned
+        }),
         terms.memories,
         terms.turns
     )
@@ -202,7 +199,7 @@ fn rules(rules: &[Rule]) -> String {
     )
 }
 
-pub(super) fn shared(shared: Shared, sends_old_deletions: bool) -> String {
+pub(super) fn shared(shared: Shared) -> String {
     let row = |planned: Planned| {
         vec![
             planned.namespace,
@@ -221,11 +218,8 @@ pub(super) fn shared(shared: Shared, sends_old_deletions: bool) -> String {
             table(&["NAMESPACE", "PROJECT", "MEMORIES", "LINKS", "TURNS"], &rows)
         )
     };
-    let (sent, kept) = if sends_old_deletions {
-        (shared.deletions + shared.old_deletions, 0)
-    } else {
-        (shared.deletions, shared.old_deletions)
-    };
+    let sent = shared.deletions;
+    let kept = shared.old_deletions;
     outbound.extend((sent > 0).then(|| format!("Earlier deletions that reach the peer: {sent}\n")));
     outbound.extend((kept > 0).then(|| format!("Deletions from before format 3 that stay here: {kept}\n")));
     outbound += names(shared.sends_names);

@@ -97,11 +97,9 @@ fn jobs(dir: &Path) -> Vec<(PathBuf, Job)> {
     files.filter_map(|file| load(&file).map(|job| (file, job))).collect()
 }
 
-/// The folder of each account, after the one in which release 0.2 kept jobs without an account.
+/// The folder of each account.
 fn folders(spool: &Spool) -> Vec<PathBuf> {
-    let root = spool.curator_dir();
-    let accounts: Vec<PathBuf> = entries(&root).filter(|entry| entry.is_dir()).collect();
-    [vec![root], accounts].concat()
+    entries(&spool.curator_dir()).filter(|entry| entry.is_dir()).collect()
 }
 
 fn retry_at(failures: u32) -> i64 {
@@ -124,7 +122,9 @@ pub(super) fn prune(spool: &Spool) {
 
 /// `None` if the curator was never on.
 pub(in crate::commands) fn status(spool: &Spool) -> Option<Status> {
-    let root = Some(spool.curator_dir()).filter(|root| root.is_dir())?;
+    if !spool.curator_dir().is_dir() {
+        return None;
+    }
     let (mut waiting, mut causes, mut refused) = (0, Vec::new(), BTreeMap::<String, u64>::new());
     for dir in folders(spool) {
         let jobs = jobs(&dir);
@@ -133,7 +133,6 @@ pub(in crate::commands) fn status(spool: &Spool) -> Option<Status> {
         let latest = failed.max_by_key(|(file, _)| file.metadata().and_then(|file| file.modified()).ok());
         causes.extend(match latest {
             _ if jobs.is_empty() => None,
-            _ if dir == root => Some("an earlier release did not note their account; run `waggle curate`".to_owned()),
             _ if health.paused_until > now() => Some(format!(
                 "an account is paused until {}: {}",
                 Millis(health.paused_until),

@@ -8,9 +8,8 @@ use waggle_language::quotation::typed;
 
 use super::conversation::Conversation;
 use crate::client::{Client, percent};
-use crate::failure::{self, Failure};
 use crate::output::decode;
-use crate::responses::{AgentContext, ContextLine, Recall};
+use crate::responses::{AgentContext, ContextLine};
 
 /// With the introduction, this is 1,200 tokens of four bytes.
 const BRIEFING_BYTES_MAX: usize = 4_400;
@@ -45,74 +44,18 @@ pub(super) fn recall(client: &Client, project: &str, folder: &str, prompt: Optio
         ),
         None => read_page(client, project, folder),
     };
-    match response {
-        Err(error) if Failure::from_error(&error).exit == failure::NOT_FOUND => {
-            recall_with_tools(client, project, prompt)
-        }
-        response => decode(&response?),
-    }
+    decode(&response?)
 }
 
-/// A gateway refuses an argument that it does not know: `folder` before release 0.4, and `omit_failures` before 0.5.
 fn read_page(client: &Client, project: &str, folder: &str) -> Result<Value> {
-    let mut optional = vec![("omit_failures", "true")];
+    let mut path = format!(
+        "/api/page?personal=true&omit_failures=true&project={}",
+        percent(project)
+    );
     if !folder.is_empty() {
-        optional.push(("folder", folder));
+        path += &format!("&folder={}", percent(folder));
     }
-    loop {
-        let mut path = format!("/api/page?personal=true&project={}", percent(project));
-        for (name, value) in &optional {
-            path += &format!("&{name}={}", percent(value));
-        }
-        let error = match client.get(&path) {
-            Ok(page) => return Ok(page),
-            Err(error) => error,
-        };
-        let failure = Failure::from_error(&error);
-        match optional.iter().position(|(name, _)| failure.is_about(name)) {
-            Some(refused) => optional.remove(refused),
-            None => return Err(error),
-        };
-    }
-}
-
-/// A gateway of release 0.1 has no page, and cannot tell a close match, so it is asked only questions.
-fn recall_with_tools(client: &Client, project: &str, prompt: Option<&Prompt>) -> Result<AgentContext> {
-    let (tool, arguments) = match prompt {
-        Some(prompt) if !is_question(&prompt.text) => return Ok(AgentContext::default()),
-        Some(prompt) => (
-            "query_graph",
-            json!({"project": project, "query": prompt.text, "token_budget": 600}),
-        ),
-        None => (
-            "prime_context",
-            json!({"project": project, "token_budget": BRIEFING_BYTES_MAX / 4}),
-        ),
-    };
-    let mut plain = arguments.clone();
-    plain["format"] = json!("text");
-    let (found, whole) = match client.tool(tool, &plain) {
-        // A gateway of format 2 has no plain-text form.
-        Err(error) if Failure::from_error(&error).is_about("format") => client.tool(tool, &arguments)?,
-        response => (response?.0, String::new()),
-    };
-    let found: Recall = decode(&found)?;
-    let texts = found
-        .text
-        .lines()
-        .filter(|line| parse(line).is_some())
-        .chain([whole.as_str()]);
-    let texts = texts.filter(|text| !text.is_empty() && found.empty_reason.is_empty());
-    Ok(AgentContext {
-        lines: texts
-            .map(|text| ContextLine {
-                text: text.to_owned(),
-                ..ContextLine::default()
-            })
-            .collect(),
-        warnings: [found.warnings, vec![found.empty_reason]].concat(),
-        ..AgentContext::default()
-    })
+    client.get(&path)
 }
 
 pub(super) fn warns(context: &AgentContext, code: &str) -> bool {
@@ -156,41 +99,27 @@ fn shown(line: &str, added: &[&str]) -> String {
 /// Says how a line relates to the work tree.
 pub(super) type Marks<'a> = &'a mut dyn FnMut(&ContextLine) -> Vec<&'static str>;
 
-/// A gateway before release 0.4 gives only the date.
-fn age_of(line: &ContextLine) -> &str {
-    match line.age.as_str() {
-        "" => line.text.split(' ').nth(1).unwrap_or_default(),
-        age => age,
-    }
-}
-
 /// The page as plain lines, each with its age. Those with the same section and marks share a heading. It leaves out what the conversation
 /// already contains.
-pub(super) fn page(recalled: &[AgentContext], conversation: &mut Conversation, marks: Marks<'_>) -> Vec<String> {
-    let mut warnings = recalled.iter().take(1).flat_map(|context| &context.warnings);
+pub(super) fn page(recalled: &AgentContext, conversation: &mut Conversation, marks: Marks<'_>) -> Vec<String> {
+    let mut warnings = recalled.warnings.iter();
     let earlier_work = warnings.find_map(|warning| warning.strip_prefix("earlier_work: "));
     let earlier_work = earlier_work
         .filter(|text| conversation.read(text))
         .map(|text| format!("({text})"));
     let (mut groups, mut room) = (
-        Vec::<(Option<(usize, bool)>, String, Vec<String>)>::new(),
+        Vec::<((Option<usize>, bool), String, Vec<String>)>::new(),
         PAGE_BYTES_MAX.saturating_sub(earlier_work.as_ref().map_or(0, String::len)),
     );
-    let mut omitted: usize = recalled.iter().map(|context| context.lines_omitted).sum();
-    for line in recalled.iter().flat_map(|context| &context.lines) {
-        let section = recalled[0].sections.iter().position(|title| *title == line.section);
-        // A gateway of release 0.1 has no sections.
-        let (heading, text) = match (section, marks_of(&line.text, &marks(line))) {
-            (None, _) => (String::new(), shown(&line.text, &[])),
-            (Some(_), marks) => {
-                let marks = if marks.is_empty() { marks } else { format!(" [{marks}]") };
-                (
-                    format!("## {}{marks}", line.section),
-                    format!("- [{}] {}", age_of(line), redact(statement_of(&line.text)).text),
-                )
-            }
+    let mut omitted = recalled.lines_omitted;
+    for line in &recalled.lines {
+        let section = recalled.sections.iter().position(|title| *title == line.section);
+        let section = (section, !line.pinned);
+        let heading = match marks_of(&line.text, &marks(line)) {
+            marks if marks.is_empty() => format!("## {}", line.section),
+            marks => format!("## {} [{marks}]", line.section),
         };
-        let section = section.map(|section| (section, !line.pinned));
+        let text = format!("- [{}] {}", line.age, redact(statement_of(&line.text)).text);
         let group = groups.iter().position(|(_, known, _)| *known == heading);
         let size = text.len() + 1 + if group.is_none() { heading.len() + 1 } else { 0 };
         omitted += usize::from(size > room);
@@ -204,27 +133,27 @@ pub(super) fn page(recalled: &[AgentContext], conversation: &mut Conversation, m
         }
     }
     groups.sort_by_key(|(section, ..)| *section);
-    let has_ages = groups.iter().any(|(section, ..)| section.is_some());
-    let lines = groups
-        .into_iter()
-        .flat_map(|(_, heading, lines)| std::iter::once(heading).chain(lines));
-    let mut lines: Vec<String> = lines.filter(|line| !line.is_empty()).collect();
-    if has_ages {
+    let mut lines = Vec::new();
+    for (_, heading, of_group) in groups {
+        lines.push(heading);
+        lines.extend(of_group);
+    }
+    if !lines.is_empty() {
         lines.insert(0, PRECEDENCE.to_owned());
         lines.extend((omitted > 0).then(|| format!("(Lines that did not fit: {omitted}. query_graph finds them.)")));
     }
     lines.extend(earlier_work);
-    if recalled.iter().any(|context| warns(context, "index_warming")) {
+    if warns(recalled, "index_warming") {
         lines.push("(index_warming: this briefing is incomplete)".to_owned());
     }
     lines
 }
 
 /// What matches a prompt, without what the conversation already contains. An empty line separates two conversations.
-pub(super) fn matches(recalled: &[AgentContext], conversation: &mut Conversation, marks: Marks<'_>) -> Vec<String> {
+pub(super) fn matches(recalled: &AgentContext, conversation: &mut Conversation, marks: Marks<'_>) -> Vec<String> {
     let (mut blocks, mut room) = (Vec::<Vec<String>>::new(), BRIEFING_BYTES_MAX);
     let mut has_thread = false;
-    for line in recalled.iter().flat_map(|context| &context.lines) {
+    for line in &recalled.lines {
         if blocks.len() == PROMPT_LINES_MAX || line.text.len() >= room {
             continue;
         }
@@ -300,10 +229,10 @@ mod tests {
         let given = json!({"sections": ["Rules", "Decisions"], "lines_omitted": 2, "lines": [
             {"section": "Decisions", "text": "#a 2026-01-01 We use Kafka"},
             {"section": "Rules", "age": "3d", "text": "#c 2026-01-02 [by key:ebCK7YIuq4GV] I prefer tea. We use Kafka."},
-            {"section": "Rules", "text": "#d 2026-01-03 ## Traps"},
+            {"section": "Rules", "age": "2d", "text": "#d 2026-01-03 ## Traps"},
             {"section": "Rules", "age": "5h", "text": "#e 2026-01-04 [by key:ebCK7YIuq4GV] Moor to port."},
         ]});
-        let (recalled, mut conversation) = ([decode(&given).unwrap()], Conversation::default());
+        let (recalled, mut conversation) = (decode(&given).unwrap(), Conversation::default());
         conversation.read("Hello! We use Kafka. Set it up.");
         assert_eq!(
             page(&recalled, &mut conversation, &mut |_| vec!["old"]),
@@ -313,7 +242,7 @@ mod tests {
                 "- [3d] I prefer tea. We use Kafka.",
                 "- [5h] Moor to port.",
                 "## Rules [old]",
-                "- [2026-01-03] ## Traps",
+                "- [2d] ## Traps",
                 "(Lines that did not fit: 2. query_graph finds them.)"
             ]
         );
@@ -340,7 +269,7 @@ mod tests {
             "#a 2026-01-01 [assistant] We moor to port.",
             "#b 2026-01-01 no, undo that",
         ];
-        let recalled = [decode(&json!({"lines": [{"text": "joined", "parts": parts}]})).unwrap()];
+        let recalled = decode(&json!({"lines": [{"text": "joined", "parts": parts}]})).unwrap();
         let mut conversation = Conversation::default();
         conversation.read("No, undo that.");
         assert_eq!(matches(&recalled, &mut conversation, &mut |_| Vec::new()), parts);

@@ -36,8 +36,6 @@ pub(super) struct Conversation {
     pub(super) project: Option<Project>,
     /// The other projects that it has been in. The gateway knows whether one of them is restricted.
     pub(super) entered: Vec<String>,
-    /// Nothing was ever recorded under the project's former name.
-    pub(super) lacks_former_project: bool,
     pub(super) has_prompt: bool,
     /// Who could read its project when it began. It stays there, whatever is listed later.
     pub(super) readers: String,

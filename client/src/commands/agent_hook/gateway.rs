@@ -11,8 +11,8 @@ use waggle_domain::base::scope::name_key;
 use super::context::{self, Prompt};
 use super::spool::Spool;
 use super::{Args, warn};
+use crate::client::Client;
 use crate::connect::hooks::Event;
-use crate::failure::Failure;
 use crate::responses::{AgentContext, Me};
 
 /// The first request to the gateway. All requests of a hook share one timeout.
@@ -37,8 +37,9 @@ pub(super) fn last_known_me(args: &Args, spool: &Spool, event: Event) -> Option<
 
 /// What a hook asks the gateway for.
 pub(super) struct Wanted {
-    pub(super) projects: Vec<String>,
-    /// The first project stands for personal memory.
+    /// `None` if nothing is to be recalled.
+    pub(super) project: Option<String>,
+    /// The project stands for personal memory.
     pub(super) is_personal: bool,
     pub(super) is_work_tree: bool,
     pub(super) page: bool,
@@ -47,11 +48,32 @@ pub(super) struct Wanted {
     pub(super) prompt: Option<Prompt>,
 }
 
-/// The first project that was asked, and what each returned.
+/// The project that was asked, and what it returned.
+#[derive(Default)]
 pub(super) struct Recalled {
     pub(super) name: Option<String>,
-    pub(super) pages: Vec<AgentContext>,
-    pub(super) matches: Vec<AgentContext>,
+    pub(super) page: Option<AgentContext>,
+    pub(super) matches: Option<AgentContext>,
+}
+
+fn recall(client: &Client, wanted: Wanted) -> Result<Recalled> {
+    let Some(mut name) = wanted.project else {
+        return Ok(Recalled::default());
+    };
+    if wanted.is_personal {
+        name = client.personal_project_or(&name, wanted.is_work_tree)?;
+    }
+    let is_shared = !name_key(&name).starts_with(PERSONAL);
+    let client = client.recorded_in(is_shared.then_some(name.as_str()));
+    let mut recalled = Recalled::default();
+    if wanted.page {
+        recalled.page = Some(context::recall(&client, &name, &wanted.folder, None)?);
+    }
+    if let Some(prompt) = &wanted.prompt {
+        recalled.matches = Some(context::recall(&client, &name, &wanted.folder, Some(prompt))?);
+    }
+    recalled.name = Some(name);
+    Ok(recalled)
 }
 
 /// Delivers the spool, and recalls. `None` after the timeout.
@@ -59,7 +81,7 @@ pub(super) fn call_gateway(
     args: &Args,
     spool: Spool,
     event: Event,
-    mut wanted: Wanted,
+    wanted: Wanted,
 ) -> Result<Option<Result<Recalled>>> {
     let client = args.client.public()?;
     let timeout = Duration::from_secs(args.timeout_seconds.into());
@@ -73,33 +95,7 @@ pub(super) fn call_gateway(
             spool.note_failure(&error);
             warn(&error.context("messages stay in the spool"));
         }
-        let mut recall = || {
-            if let Some(folder) = wanted.projects.first_mut().filter(|_| wanted.is_personal) {
-                *folder = client.personal_project_or(folder, wanted.is_work_tree)?;
-            }
-            wanted.projects.dedup();
-            let own = wanted.projects.first().map(String::as_str);
-            let client = client.recorded_in(own.filter(|name| !name_key(name).starts_with(PERSONAL)));
-            let ask = |is_wanted: bool, prompt: Option<&Prompt>| {
-                let mut all = Vec::new();
-                for name in wanted.projects.iter().filter(|_| is_wanted) {
-                    match context::recall(&client, name, &wanted.folder, prompt) {
-                        // The folder has the name of a restricted project, which is not this repository.
-                        Err(error)
-                            if own != Some(name)
-                                && Failure::from_error(&error).code.as_deref() == Some("not_a_member") => {}
-                        recalled => all.push(recalled?),
-                    }
-                }
-                anyhow::Ok(all)
-            };
-            Ok(Recalled {
-                name: wanted.projects.first().cloned(),
-                pages: ask(wanted.page, None)?,
-                matches: ask(wanted.prompt.is_some(), wanted.prompt.as_ref())?,
-            })
-        };
-        drop(sender.send(recall()));
+        drop(sender.send(recall(&client, wanted)));
     });
     Ok(result.recv_timeout(timeout.saturating_sub(BEGAN.elapsed())).ok())
 }

@@ -76,7 +76,7 @@ fn read(log: &mut (impl Read + Seek), author: PromptAuthor, is_wanted: fn(Format
     };
     let (mut converted, now) = (tempfile::tempfile()?, System::new().wall());
     let (conversations, skipped) =
-        foreign::convert_episodes_by(log, detected, now, &mut BufWriter::new(&converted), author)?;
+        foreign::convert_episodes(log, detected, now, &mut BufWriter::new(&converted), author)?;
     let unknown = skipped.unknown().clone();
     let Some(first) = conversations.first() else {
         let messages = Vec::new();

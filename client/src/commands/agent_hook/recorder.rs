@@ -14,13 +14,13 @@ use waggle_domain::base::kind::Role;
 use waggle_domain::graph::episode::{Activity, ExplainedActivity, with_recalled};
 use waggle_domain::state::handoff::MESSAGE_BYTES_MAX;
 use waggle_formats::foreign::{
-    MessageIds, PrivateWords, PromptAuthor, counted_role, opencode_answers, opencode_explained_activity, typed_text,
+    MessageIds, PrivateWords, PromptAuthor, counted_role, opencode_activity, opencode_answers, typed_text,
     without_private,
 };
 
 use super::conversation::Conversation;
 use super::log::{self, Log, Logged};
-use super::spool::{FALLBACK_PROJECT, Spool};
+use super::spool::Spool;
 use super::{Args, prefix, string, warn};
 use crate::connect::hooks::Event;
 use crate::{project, prompt_author, sharing};
@@ -76,16 +76,7 @@ pub(super) struct Recorder<'a> {
 }
 
 impl<'a> Recorder<'a> {
-    pub(super) fn new(
-        spool: &'a Spool,
-        mut scope: Value,
-        former_project: Option<&str>,
-        shares_ids: bool,
-        conversation: &'a Conversation,
-    ) -> Self {
-        if let Some(name) = former_project {
-            scope[FALLBACK_PROJECT] = json!(name);
-        }
+    pub(super) fn new(spool: &'a Spool, scope: Value, shares_ids: bool, conversation: &'a Conversation) -> Self {
         let state_file = spool.session_file(&format!("{}/{}", scope["agent_id"], scope["session_id"]));
         let state = fs::read_to_string(&state_file).unwrap_or_default();
         let mut ids = MessageIds::default();
@@ -162,7 +153,7 @@ impl<'a> Recorder<'a> {
                 if said != Some(&fingerprint(Role::Assistant, &response)) {
                     self.add(Role::Assistant, &response, &now);
                 }
-                let passed = parts.and_then(|parts| opencode_explained_activity(parts, string(payload, &["cwd"])));
+                let passed = parts.and_then(|parts| opencode_activity(parts, string(payload, &["cwd"])));
                 let mut whole = logged.or(passed).unwrap_or_default();
                 // Most logs have no branch, or only the one on which the conversation began.
                 let branch = project::work_tree(&super::directory(payload)).and_then(project::branch);

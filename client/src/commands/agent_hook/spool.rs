@@ -21,16 +21,15 @@ const BYTES_MAX: u64 = 256 * 1024 * 1024;
 /// How long rejected hand-offs and the state of idle sessions are kept.
 const RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
-/// In a spooled hand-off, the project to use if the credential may not write to its own. A key that was confined to a folder's
-/// name thus keeps working.
-pub(super) const FALLBACK_PROJECT: &str = "fallback_project";
+/// A hand-off that release 0.8.0 has spooled may have this field, for which the gateway would refuse it.
+const FALLBACK_PROJECT: &str = "fallback_project";
 /// In a hand-off for the personal project, the project to use if the credential has no personal memory.
 pub(super) const FOLDER: &str = "folder_project";
 /// Beside [`FOLDER`], if the folder is a repository's.
 pub(super) const IS_WORK_TREE: &str = "is_work_tree";
 /// Set if the hook could not ask whether the project is listed, and whether the key has personal memory.
 pub(super) const IS_UNCHECKED: &str = "is_unchecked";
-/// The other projects that the conversation has been in. They are sent as a header, which an earlier gateway ignores.
+/// The other projects that the conversation has been in. They are sent as a header.
 pub(super) const ENTERED: &str = "entered_projects";
 /// A proxy may refuse a larger request by closing its connection.
 const SURELY_ACCEPTED_BYTES: usize = 64 * 1024;
@@ -331,18 +330,13 @@ enum Sent {
 
 /// An error is one that every other hand-off would meet too.
 fn send(client: &Client, mut handoff: Map<String, Value>) -> Result<Sent> {
-    let fallback = handoff.shift_remove(FALLBACK_PROJECT);
+    handoff.shift_remove(FALLBACK_PROJECT);
     let is_work_tree = handoff.shift_remove(IS_WORK_TREE).is_some();
     let is_unchecked = handoff.shift_remove(IS_UNCHECKED).is_some();
     let folder = handoff.shift_remove(FOLDER);
     let folder = folder.as_ref().and_then(Value::as_str);
     if is_unchecked || folder.is_some() {
         let me = client.me()?;
-        // A proxy may answer 404 while the gateway is away. That must not pass for a list without this project.
-        ensure!(
-            !me.author.is_empty(),
-            "the gateway did not say which projects are shared"
-        );
         let project = folder
             .or(handoff.get("project").and_then(Value::as_str))
             .unwrap_or_default();
@@ -356,17 +350,12 @@ fn send(client: &Client, mut handoff: Map<String, Value>) -> Result<Sent> {
     let entered = handoff.shift_remove(ENTERED).unwrap_or_default();
     let entered = entered.as_array().into_iter().flatten().filter_map(Value::as_str);
     let client = client.naming_projects(crate::client::ENTERED_HEADER, entered);
-    send_in_parts(&client, Value::Object(handoff), fallback.as_ref())
+    send_in_parts(&client, Value::Object(handoff))
 }
 
 /// Halves what is too large for a proxy, down to single messages.
-fn send_in_parts(client: &Client, mut handoff: Value, fallback: Option<&Value>) -> Result<Sent> {
-    let mut response = client.hand_off(HANDOFF_PATH, &handoff, true);
-    if let Some(project) = fallback.filter(|_| matches!(response, Ok((403, _)))) {
-        handoff["project"] = project.clone();
-        response = client.hand_off(HANDOFF_PATH, &handoff, true);
-    }
-    let error = match response {
+fn send_in_parts(client: &Client, mut handoff: Value) -> Result<Sent> {
+    let error = match client.hand_off(HANDOFF_PATH, &handoff, true) {
         Ok((status, body)) => return outcome(status, &body),
         Err(error) => error,
     };
@@ -375,7 +364,7 @@ fn send_in_parts(client: &Client, mut handoff: Value, fallback: Option<&Value>) 
     if proxy.is_some_and(|proxy| proxy.cause == Cause::SizeLimit) && messages.len() > 1 {
         for half in messages.chunks(messages.len().div_ceil(2)) {
             handoff["messages"] = json!(half);
-            match send_in_parts(client, handoff.clone(), fallback)? {
+            match send_in_parts(client, handoff.clone())? {
                 Sent::Stored => {}
                 other => return Ok(other),
             }
@@ -418,7 +407,7 @@ fn root() -> Option<PathBuf> {
 
 pub(super) fn file_name(text: &str) -> String {
     let digest = Sha256::digest(text.as_bytes());
-    digest.iter().take(16).map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&digest[..16])
 }
 
 /// Creates the folders above a file of the spool, which only their owner may read.

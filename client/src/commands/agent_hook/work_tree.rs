@@ -116,9 +116,8 @@ impl<'a> WorkTree<'a> {
             );
             return None;
         }
-        let earlier = saved.or_else(|| project::earlier_project(self.root));
         identity::write(&file, name.as_bytes(), Access::Owner).ok()?;
-        let earlier = earlier.filter(|earlier| earlier != name)?;
+        let earlier = saved?;
         Some(format!(
             "earlier memory of this repository may be in the project {earlier:?}; to go on there, name it in .waggle.toml"
         ))

@@ -92,19 +92,9 @@ fn install(
         .only_listed
         .unwrap_or_else(|| installed.contains(ONLY_LISTED_FLAG.trim()));
     let only_listed = if only_listed { ONLY_LISTED_FLAG } else { "" };
-    let with = |flag: &str| hooks.command(target, &format!("{EPISODES_FLAG}{flag}{only_listed}{curator}"));
-    let command = &with(EXPLANATIONS_FLAG);
-    let is_earlier = args.check && curator.is_empty() && installed == hooks.command(target, "");
-    if is_earlier {
-        line.warnings
-            .push("these hooks record no commands or branches until they are connected again".to_owned());
-    }
-    let is_previous = args.check && hooks.is_installed_as_before(before, &with(""))?;
-    if is_previous {
-        line.warnings
-            .push("these hooks are those of an earlier release; connect again to update them".to_owned());
-    }
-    let state = if is_earlier || is_previous || hooks.is_installed(before, command)? {
+    let flags = format!("{EPISODES_FLAG}{EXPLANATIONS_FLAG}{only_listed}{curator}");
+    let command = &hooks.command(target, &flags);
+    let state = if hooks.is_installed(before, command)? {
         State::Connected
     } else if hooks.installed(before)?.is_empty() {
         State::Absent

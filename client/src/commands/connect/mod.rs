@@ -173,10 +173,7 @@ impl Connect {
                 Some(file) => crate::project::read(file.as_ref()).with_context(|| format!("read {file}"))?,
                 None => given.clone(),
             };
-            let own = text
-                .trim_start_matches('\u{feff}')
-                .lines()
-                .filter(|line| !line.trim().is_empty());
+            let own = text.lines().filter(|line| !line.trim().is_empty());
             lines.extend(own.map(str::to_owned));
         }
         if lines.is_empty() {

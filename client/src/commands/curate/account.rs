@@ -33,7 +33,7 @@ impl Preset {
             .collect();
         let login = Places::here().map(|places| self.login(&places));
         let digest = Sha256::digest(json!([self.name(), selecting, login]).to_string());
-        digest.iter().take(12).map(|byte| format!("{byte:02x}")).collect()
+        hex::encode(&digest[..12])
     }
 
     fn is_selected_by(self, variable: &str) -> bool {

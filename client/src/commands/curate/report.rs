@@ -6,6 +6,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result};
 use serde::Serialize;
+use tempfile::TempPath;
 
 use super::operations::Proposed;
 use super::session::Session;
@@ -219,9 +220,9 @@ impl Totals {
             .iter()
             .map(|(series, value)| format!("waggle_curator_{series} {value}\n"))
             .collect();
-        let part = path.with_extension(format!("{}.part", std::process::id()));
+        let part = TempPath::try_from_path(path.with_extension(format!("{}.part", std::process::id())))?;
         std::fs::write(&part, lines.concat())
-            .and_then(|()| std::fs::rename(&part, path))
+            .and_then(|()| Ok(part.persist(path)?))
             .with_context(|| format!("write {}", path.display()))
     }
 }

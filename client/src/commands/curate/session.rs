@@ -134,15 +134,9 @@ impl Curator<'_> {
 
     /// Without `from`, the cluster leaves out what another curator has done since.
     pub(super) fn read(&self, session: &Session, from: Option<u32>) -> Result<Batch> {
-        let place = json!({"project": session.project, "session_id": session.session_id, "from": from});
-        let mut with_notes = place.clone();
-        with_notes["notes"] = json!(true);
-        let read = |request: &Value| patiently(|| self.client.post("/api/curation/turns", request));
-        decode(&match read(&with_notes) {
-            // A gateway of release 0.1 has no page.
-            Err(error) if Failure::from_error(&error).is_about("notes") => read(&place)?,
-            turns => turns?,
-        })
+        let request =
+            json!({"project": session.project, "session_id": session.session_id, "from": from, "notes": true});
+        decode(&patiently(|| self.client.post("/api/curation/turns", &request))?)
     }
 }
 

@@ -156,7 +156,7 @@ fn hooks() -> Option<Check> {
 fn work_tree() -> Option<Check> {
     let dir = std::env::current_dir().ok()?;
     let project = crate::project::Project::of(&dir).ok()??;
-    let why = match project.former_name {
+    let why = match project.folder {
         _ if !(project.is_personal && project.is_work_tree) => return None,
         Some(_) => "this repository has no remote",
         None => "the Git directory of this worktree is out of reach",

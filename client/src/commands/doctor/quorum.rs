@@ -22,7 +22,7 @@ struct Shards {
     data_shards_unavailable: u64,
 }
 
-/// `None` if the server does not report it, as with older gateways.
+/// `None` if the server does not report it, as behind a proxy that does not forward the path.
 pub(super) fn check(client: &Client) -> Option<Check> {
     match client.get("/health/shards") {
         Ok(body) => serde_json::from_value::<Shards>(body).ok().as_ref().map(judge),

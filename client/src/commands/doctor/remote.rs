@@ -236,12 +236,8 @@ fn tools(client: &Client) -> Check {
         let tokens = json!(tools).to_string().len().div_ceil(4);
         Ok(format!("{} {} tools, {tokens} tokens", set.path(), tools.len()))
     };
-    match ToolSet::ALL.into_iter().map(count).collect::<Result<Vec<_>>>() {
-        Ok(mut sets) => {
-            // A gateway of release 0.1 lacks this endpoint.
-            sets.extend(count(ToolSet::Agent));
-            Check::ok("tools", sets.join("; "))
-        }
+    match ToolSet::SERVED.into_iter().map(count).collect::<Result<Vec<_>>>() {
+        Ok(sets) => Check::ok("tools", sets.join("; ")),
         Err(error) => Check::fail("tools", &error, "is it the address of a Waggle gateway?"),
     }
 }

@@ -44,7 +44,7 @@ pub(super) fn export(client: &Client, args: &Args, scope: &Scope) -> Result<Expo
     let mut checkpoint = temporary(&folder)?;
     if let Err(error) = fetch_checkpoint(client, scope, checkpoint.as_file_mut()) {
         let failure = Failure::from_error(&error);
-        // A cluster of an earlier release has no exports.
+        // A proxy may not forward the route of exports.
         if failure.exit == failure::NOT_FOUND {
             return Ok(Export::Skipped("export_not_supported"));
         }
@@ -254,7 +254,7 @@ pub(super) fn digest(file: &mut File) -> io::Result<(String, u64)> {
         hasher.update(piece.get(..read).unwrap_or_default());
         bytes += read as u64;
     }
-    let hex: String = hasher.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
+    let hex: String = hex::encode(hasher.finalize());
     Ok((hex, bytes))
 }
 

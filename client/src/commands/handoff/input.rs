@@ -138,7 +138,7 @@ fn converted(mut text: File, detected: Detected, now: Millis, episodes: bool) ->
     let mut lines = BufWriter::new(&out);
     let written = if episodes {
         let author = prompt_author::configured().map_err(|error| Failed::internal(error.to_string()))?;
-        foreign::convert_episodes_by(&mut text, detected, now, &mut lines, author)
+        foreign::convert_episodes(&mut text, detected, now, &mut lines, author)
     } else {
         foreign::convert_conversations(&mut text, detected, now, &mut lines)
     };

@@ -72,7 +72,7 @@ pub(crate) fn edit(args: &Edit) -> Result<()> {
         old = decode::<Recall>(&found)?.nodes.into_iter().next().unwrap_or_default();
     }
     if !args.tags.is_empty() {
-        // Leaving only this out is how a released client changes the place on the page.
+        // Leaving these out would change the memory's place on the page.
         let placement = old.tags.iter().filter(|tag| [PINNED, DEMOTED].contains(&tag.as_str()));
         arguments["tags"] = json!(args.tags.iter().chain(placement).collect::<Vec<_>>());
     }

@@ -64,7 +64,7 @@ fn writer(memory: &Memory) -> String {
     name
 }
 
-/// The gateway's word for who reads a project. Empty if it does not say, as in earlier releases.
+/// The gateway's word for who reads a project. Empty if it does not say.
 pub(super) fn access(client: &Client, project: &str) -> String {
     let listed = client.get("/api/me/projects").unwrap_or_default();
     for entry in listed["projects"].as_array().into_iter().flatten() {

@@ -73,7 +73,7 @@ mod tests {
     /// As Waggle makes it.
     fn hashed(role: &str, text: &str, position: u32, time: &str) -> String {
         let digest: [u8; 32] = Sha256::digest(format!("{role}\0{text}\0{position}\0{time}")).into();
-        let hex: String = digest.iter().map(|byte| format!("{byte:02x}")).collect();
+        let hex: String = hex::encode(digest);
         format!("{HASHED}{hex}")
     }
 

@@ -14,7 +14,7 @@ use crate::output::{agrees, decode, print_error};
 /// The response of any route that changes projects. It is about one `project`, or has `changes`.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(in crate::commands) struct Changed {
+pub(super) struct Changed {
     project: Option<Project>,
     changes: Vec<Changed>,
     opened: Option<History>,
@@ -22,8 +22,8 @@ pub(in crate::commands) struct Changed {
     sites: Vec<String>,
     reached: Vec<String>,
     missed: Vec<String>,
-    pub(in crate::commands) joined: Vec<String>,
-    pub(in crate::commands) warnings: Vec<String>,
+    pub(super) joined: Vec<String>,
+    pub(super) warnings: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -38,7 +38,7 @@ impl Changed {
     }
 
     /// The recent writers whom any of the changes locks out.
-    pub(in crate::commands) fn losers(&self) -> impl Iterator<Item = String> {
+    pub(super) fn losers(&self) -> impl Iterator<Item = String> {
         let all = self.each().map(|one| &one.writers_losing_access);
         all.filter(|writers| !writers.is_empty()).map(|writers| names(writers))
     }
@@ -95,7 +95,7 @@ impl Changed {
         if opens && !self.sites.is_empty() {
             print_error(&format!("It would also cross to {}.", self.sites.join(", ")));
         }
-        // Scripts of earlier releases join two names without a question, and nobody gains access by it.
+        // A script joins two names without a question, because nobody gains access by it.
         let asks_to_join = !self.joined.is_empty() && std::io::stdin().is_terminal();
         for name in self.joined.iter().filter(|_| asks_to_join) {
             print_error(&format!("{name:?} is in use, so the two projects would become one."));
@@ -125,26 +125,8 @@ pub(super) fn post(client: &Client, path: &str, mut body: Value, is_confirmed: b
     client.post(path, &body)
 }
 
-/// Makes all changes or none. `None` for a gateway from before release 0.7.0, which has no such route.
-pub(in crate::commands) fn send(
-    client: &Client,
-    tenant: &str,
-    changes: &[Value],
-    is_confirmed: bool,
-) -> Result<Option<Value>> {
+/// Makes all changes or none.
+pub(super) fn send(client: &Client, tenant: &str, changes: &[Value], is_confirmed: bool) -> Result<Value> {
     let path = format!("{PATH}?tenant_id={tenant}");
-    let error = match post(client, &path, json!({"changes": changes}), is_confirmed) {
-        Ok(response) => return Ok(Some(response)),
-        Err(error) => error,
-    };
-    // An unknown project has status 404 too, but a request without changes names none.
-    match client.exchange(&path, &json!({"changes": [], "dry_run": true})) {
-        Ok((404 | 405, _)) => Ok(None),
-        _ => Err(error),
-    }
-}
-
-pub(in crate::commands) fn needs_upgrade(what: &str) -> anyhow::Error {
-    let failure = Failure::new(failure::GENERAL, format!("this gateway cannot {what} yet"));
-    failure.next("ask its operator to upgrade it to release 0.7.0").into()
+    post(client, &path, json!({"changes": changes}), is_confirmed)
 }

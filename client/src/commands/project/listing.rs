@@ -8,14 +8,13 @@ use waggle_domain::base::scope::name_key;
 
 use crate::client::percent;
 use crate::commands::person::Common;
-use crate::failure::{self, Failure};
 use crate::output::{decode, row, table};
 
-pub(in crate::commands) const PATH: &str = "/api/admin/projects";
+pub(super) const PATH: &str = "/api/admin/projects";
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(in crate::commands) struct Project {
+pub(super) struct Project {
     pub(super) name: String,
     pub(super) access: String,
     members: Vec<Member>,
@@ -46,12 +45,6 @@ pub(super) struct Named {
 
 pub(super) fn names(people: &[Named]) -> String {
     Vec::from_iter(people.iter().map(|person| person.name.as_str())).join(", ")
-}
-
-/// Whether the gateway or the cluster is too old to list projects.
-pub(in crate::commands) fn is_unsupported(error: &anyhow::Error) -> bool {
-    let failure = Failure::from_error(error);
-    failure.exit == failure::NOT_FOUND || failure.is_about("format_version")
 }
 
 impl Project {
@@ -117,9 +110,9 @@ impl Project {
     }
 }
 
-pub(in crate::commands) const ELSEWHERE: &str = "Conversations anywhere else are personal.\n";
+pub(super) const ELSEWHERE: &str = "Conversations anywhere else are personal.\n";
 
-pub(in crate::commands) fn to_table(projects: &[Project]) -> String {
+pub(super) fn to_table(projects: &[Project]) -> String {
     let mut rows = Vec::new();
     for project in projects {
         let members = Vec::from_iter(project.members.iter().map(|member| member.name.as_str()));

@@ -6,10 +6,10 @@ use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::projects::path_of;
 
 use super::edit::{self, Changed, post as send, unconfirmed};
+use super::list_changes::{self, Change};
 use super::listing::{PATH, Project};
 use super::{Add, Confirm, Members, Open};
 use crate::client::percent;
-use crate::commands::repository::{self, Change};
 use crate::failure::{self, Failure};
 use crate::output::{agrees, decode, escape, print_error};
 
@@ -22,7 +22,7 @@ fn given(members: &[String]) -> Vec<&str> {
 pub(super) fn add(args: &Add) -> Result<()> {
     let (projects, common) = (&args.projects.names, &args.projects.common);
     let Some(members) = args.members.as_deref().map(given) else {
-        return repository::change_and_show(common, &Change::Add(projects));
+        return list_changes::change_and_show(common, &Change::Add(projects));
     };
     let (client, tenant) = common.connect()?;
     let mut changes = Change::Add(projects).to_edits();
@@ -31,30 +31,9 @@ pub(super) fn add(args: &Add) -> Result<()> {
             json!({"action": "members", "name": name, "members": members, "everybody_reads": args.everybody_reads}),
         );
     }
-    let mut edited = match edit::send(&client, tenant, &changes, args.yes)? {
-        Some(edited) => edited,
-        None => {
-            // Members come first, so that a project is at no moment listed and open.
-            let path = format!("{PATH}/members?tenant_id={tenant}");
-            let mut changes = Vec::new();
-            for name in projects {
-                let body =
-                    json!({"name": name, "members": members, "everybody_reads": args.everybody_reads, "create": true});
-                changes.push(send(&client, &path, body, args.yes)?);
-            }
-            let mut edited = repository::replace_list(&client, tenant, &Change::Add(projects))?;
-            edited["changes"] = changes.into();
-            edited
-        }
-    };
+    let edited = edit::send(&client, tenant, &changes, args.yes)?;
     let report = decode::<Changed>(&edited)?.to_text();
-    // Programs of release 0.6.0 read the sites from each change.
-    if let Some(sites) = edited.get("sites").cloned() {
-        for change in edited["changes"].as_array_mut().into_iter().flatten() {
-            change["sites"] = sites.clone();
-        }
-    }
-    let (response, list) = repository::after_change(&client, tenant, &edited)?;
+    let (response, list) = list_changes::after_change(&client, tenant, &edited)?;
     common.output.show(&response, || format!("{report}\n{list}"))
 }
 
@@ -71,8 +50,7 @@ pub(super) fn change(args: &Members) -> Result<()> {
     let response = if args.inherit {
         body["action"] = json!("members");
         body["inherit"] = json!(true);
-        let edited = edit::send(&client, tenant, &[body], args.yes)?;
-        as_one_change(edited.ok_or_else(|| edit::needs_upgrade("let a project inherit members"))?)
+        as_one_change(edit::send(&client, tenant, &[body], args.yes)?)
     } else {
         send(&client, &format!("{PATH}/members?tenant_id={tenant}"), body, args.yes)?
     };

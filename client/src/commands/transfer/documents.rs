@@ -16,13 +16,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
-use waggle_formats::vault::documents::{Source, is_converted};
+use waggle_formats::vault::documents::Source;
 
 use super::progress::Progress;
 use super::source::Upload;
 use super::vault;
 use crate::client::Client;
-use crate::commands::source::{Pages, Sources, Support, pause};
+use crate::commands::source::{Pages, Sources, pause};
 use crate::failure::{self, Failure};
 use crate::output::{agrees, print_error};
 pub(super) use choose::FURTHER_KINDS;
@@ -56,7 +56,7 @@ pub(super) struct Request<'a> {
     pub(super) kinds: &'a [String],
 }
 
-/// `send_vault` imports the files that are no pages, and all of them into a cluster before format 8.
+/// `send_vault` imports the files that are no pages.
 pub(super) fn import(
     request: &Request<'_>,
     client: &Client,
@@ -65,33 +65,26 @@ pub(super) fn import(
 ) -> Result<Value> {
     let is_named = request.source.is_named();
     let sources = Sources::new(client, &request.source);
-    let support = sources.support()?;
-    let chosen = Chosen::of(request, support >= Support::Pages, progress);
+    sources.check_access()?;
+    let chosen = Chosen::of(request, progress);
     let mut chosen = chosen.with_context(|| format!("read {}", request.path.display()))?;
     let mut tally = Tally::new(request.dry_run);
 
     let mut missing = Missing::default();
     let mut stored = Pages::default();
     if is_named {
-        stored = paths::assign(request, &mut chosen, &sources, support)?;
-    }
-    if support == Support::Pages && chosen.pages.iter().any(|file| is_converted(&file.path)) {
-        chosen.keep_converted_pages(&request.source, &sources.pages(false)?);
+        stored = paths::assign(request, &mut chosen, &sources)?;
     }
     if is_named && chosen.is_folder {
         missing = Missing::of(&chosen, &stored, &request.source);
-    }
-    let mut options = json!({});
-    if support == Support::HeldText {
-        options = json!({"is_single_file": !chosen.is_folder, "skip_takeover": stored.nothing_to_take_over});
     }
     let mut sender = Sender {
         request,
         sources: &sources,
         missing: &missing,
         progress,
-        support,
-        options,
+        is_single_file: !chosen.is_folder,
+        skips_takeover: stored.nothing_to_take_over,
         released: BTreeSet::new(),
         has_all_files: !chosen.skipped.has_unstored(),
     };
@@ -120,7 +113,7 @@ pub(super) fn import(
     }
     if tally.has_new_text() && !request.dry_run {
         let list = || match chosen.pages.as_slice() {
-            [file] if is_named && support == Support::HeldText => sources.page_at(&file.path),
+            [file] if is_named => sources.page_at(&file.path),
             _ => sources.pages(false),
         };
         tally.pending_vectors = wait_for_vectors(list, progress)?;
@@ -178,9 +171,8 @@ struct Sender<'a> {
     sources: &'a Sources<'a>,
     missing: &'a Missing,
     progress: &'a Progress,
-    support: Support,
-    /// The arguments that only a cluster of format 9 takes.
-    options: Value,
+    is_single_file: bool,
+    skips_takeover: bool,
     /// The paths of the pages whose held text is stored.
     released: BTreeSet<String>,
     /// No file or folder with text was left out because it could not be opened.
@@ -268,12 +260,13 @@ impl Sender<'_> {
             }
             tally.add_read(&file.path, &read);
             bytes += read.text.len();
-            let mut sent = json!({"path": file.path, "text": read.text, "committed_at": file.committed_at});
-            if self.support == Support::HeldText {
-                sent["reader"] = json!(convert::reader(&file.path));
-                sent["release"] = json!(self.released.contains(&file.path));
-            }
-            batch.push(sent);
+            batch.push(json!({
+                "path": file.path,
+                "text": read.text,
+                "committed_at": file.committed_at,
+                "reader": convert::reader(&file.path),
+                "release": self.released.contains(&file.path),
+            }));
         }
         if batch.is_empty() {
             return Ok(());
@@ -282,20 +275,17 @@ impl Sender<'_> {
     }
 
     fn send_batch(&self, files: &[Value], ends_folder: bool, moved: &[Value], tally: &mut Tally) -> Result<()> {
-        let mut body = json!({
+        let body = json!({
             "files": files,
             "missing": self.missing.keys,
             "modified_at": self.request.modified_at.map(|at| at.to_string()),
             "batch": tally.batch,
             "moved": moved,
             "dry_run": tally.dry_run,
+            "is_single_file": self.is_single_file,
+            "skip_takeover": self.skips_takeover,
+            "ends_folder": ends_folder,
         });
-        for (name, value) in self.options.as_object().into_iter().flatten() {
-            body[name] = value.clone();
-        }
-        if self.support == Support::HeldText {
-            body["ends_folder"] = json!(ends_folder);
-        }
         let imported = self.sources.import(body).inspect_err(|_| {
             if tally.has_new_text() {
                 print_error("Some pages were imported. Run this again to go on.");

@@ -396,18 +396,7 @@ fn send(
     if upload.has_documents {
         query.push(("documents", "true".to_owned()));
     }
-    let mut uploaded = post(&query);
-    // Gateways of earlier releases do not know these.
-    for name in ["folder", "modified_at"] {
-        if uploaded
-            .as_ref()
-            .is_err_and(|error| format!("{error:#}").contains(&format!("'{name}'")))
-        {
-            query.retain(|(given, _)| *given != name);
-            uploaded = post(&query);
-        }
-    }
-    let mut report = uploaded.map_err(|error| match Failure::from_error(&error) {
+    let mut report = post(&query).map_err(|error| match Failure::from_error(&error) {
         refused if upload.is_unknown && refused.exit == failure::GENERAL => refused.next(UNKNOWN_FORMAT).into(),
         _ => error,
     })?;
@@ -472,7 +461,7 @@ fn folder_name(path: &Path) -> Option<String> {
             *byte
         }
     })));
-    Some(digest.iter().take(16).map(|byte| format!("{byte:02x}")).collect())
+    Some(hex::encode(&digest[..16]))
 }
 
 #[cfg(not(feature = "sqlite"))]

@@ -43,7 +43,6 @@ pub fn lines(report: &Value) -> String {
     text + &findings(report)
 }
 
-#[doc(hidden)]
 pub fn describe(report: &Value, detail: Detail) -> String {
     if detail.is_summary() {
         super::summary::of(report) + &findings(report)

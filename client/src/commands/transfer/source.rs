@@ -119,7 +119,7 @@ fn convert(text: &mut File, detected: Detected, per_user: Option<&str>) -> Resul
     Ok(Upload {
         original: Some(detected.format),
         application: per_user.map(str::to_owned),
-        skipped: foreign::convert_memories_per_user(text, detected, &importer, per_user, out)?,
+        skipped: foreign::convert_memories(text, detected, &importer, per_user, out)?,
         ..Upload::of(backup, "backup")
     })
 }

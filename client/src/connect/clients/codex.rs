@@ -31,6 +31,5 @@ fn entry(target: &Target, _text: &str) -> Entry {
     Entry {
         place: Place::Toml("mcp_servers"),
         value,
-        item: None,
     }
 }

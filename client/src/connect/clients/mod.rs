@@ -93,7 +93,6 @@ fn common(target: &Target, url_field: &str, reference: Reference) -> Entry {
     Entry {
         place: Place::Json(&["mcpServers"]),
         value,
-        item: None,
     }
 }
 

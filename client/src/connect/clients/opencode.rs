@@ -59,7 +59,6 @@ fn entry(target: &Target, text: &str) -> Entry {
             &["mcp"]
         }),
         value,
-        item: None,
     }
 }
 

@@ -274,21 +274,6 @@ fn a_check_without_a_key_accepts_any_key_in_the_file() {
 }
 
 #[test]
-fn the_prompt_of_an_earlier_release_is_removed_from_vs_code() {
-    let vscode = client("vscode");
-    let target = target(Way::Reference);
-    let earlier = r#"{"servers":{"waggle":{"type":"http","url":"http://127.0.0.1:7700/mcp","headers":{"Authorization":"Bearer ${input:waggle-key}"}}},"inputs":[{"type":"promptString","id":"waggle-key","description":"API key of the Waggle gateway","password":true}]}"#;
-    assert_eq!(plan::state(vscode, &target, earlier).expect("state"), State::Differs);
-    let updated = plan::connect(vscode, &target, earlier).expect("connected");
-    let fresh = plan::connect(vscode, &target, "").expect("connected");
-    assert_eq!(read(vscode, &updated), read(vscode, &fresh));
-    match plan::disconnect(vscode, &target, earlier, &[]).expect("disconnected") {
-        Removal::Text(rest) => assert_eq!(read(vscode, &rest), json!({})),
-        other => panic!("{other:?}"),
-    }
-}
-
-#[test]
 fn files_are_where_each_platform_has_them() {
     let places = |platform| {
         Places::new(platform, |name| match name {

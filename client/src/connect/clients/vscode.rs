@@ -27,6 +27,5 @@ fn entry(target: &Target, _text: &str) -> Entry {
     Entry {
         place: Place::Json(&["servers"]),
         value: with_first("type", json!(kind), common.value),
-        item: Some("inputs"),
     }
 }

@@ -36,7 +36,7 @@ impl Health {
 ///
 /// Replicas of a shard stay where they are while one of its nodes is silent or on its way out: with one more voter the shard
 /// would survive less, not more.
-pub fn rebalance(now: &Placement, health: impl Fn(NodeId) -> Health) -> Option<Placement> {
+pub(crate) fn rebalance(now: &Placement, health: impl Fn(NodeId) -> Health) -> Option<Placement> {
     let wanted = wanted_replicas(now);
     // Copied only for a change: most of the time there is none.
     let with = |change: &dyn Fn(&mut Placement) -> bool| {

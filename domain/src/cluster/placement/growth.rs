@@ -7,13 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::moves::{self, MoveState};
 use super::{Health, Refused, best_node, wanted_replicas};
-use crate::base::format::FormatVersion;
 use crate::base::time::Millis;
 use crate::cluster::meta::{NodeId, Placement, Replica, ReplicaState, ShardId, ShardPlacement, Slot};
 use crate::cluster::unit::Unit;
 
 /// Most data shards.
-pub const SHARDS_MAX: u32 = 1_024;
+pub(crate) const SHARDS_MAX: u32 = 1_024;
 /// Most unfinished moves. A committed move only waits to drop the source's rows, so it does not hold up the next one.
 const UNFINISHED_MAX: usize = 1_024;
 /// Slots without a tenant that move together. They pass the same fences as any other, because a tenant may be created meanwhile.
@@ -25,12 +24,8 @@ pub fn data_shards(placement: &Placement) -> u32 {
 }
 
 /// Adds the missing shards, or else starts the next moves. Returns whether anything changed; the caller raises the version.
-pub fn grow(next: &mut Placement, shards: u32, health: &dyn Fn(NodeId) -> Health, at: Millis) -> Result<bool, Refused> {
-    grow_with_empty(next, shards, health, &|_| false, at)
-}
-
-/// As [`grow`], and moves many of the slots at once that have no tenant.
-pub fn grow_with_empty(
+/// Many of the slots that have no tenant move at once.
+pub fn grow(
     next: &mut Placement,
     shards: u32,
     health: &dyn Fn(NodeId) -> Health,
@@ -42,12 +37,6 @@ pub fn grow_with_empty(
         return Err(Refused(format!(
             "must be {before} to {SHARDS_MAX}; for fewer shards, restore a backup into a new cluster"
         )));
-    }
-    // A node of format 1 would not start a new shard.
-    if !next.may_use(FormatVersion::SECOND) {
-        return Err(Refused(
-            "adding shards needs format 2; run `waggle cluster finalize-upgrade` first".to_owned(),
-        ));
     }
     if shards == before {
         return Ok(start_moves(next, is_empty, at));
@@ -186,7 +175,7 @@ mod tests {
     fn step(now: &Placement, shards: u32) -> Option<Placement> {
         let mut next = now.clone();
         next.version += 1;
-        let changed = grow(&mut next, shards, &able, Millis(1)).expect("growth is allowed");
+        let changed = grow(&mut next, shards, &able, &|_| false, Millis(1)).expect("growth is allowed");
         check(now, &next).expect("an allowed step");
         changed.then_some(next)
     }
@@ -223,11 +212,13 @@ mod tests {
     }
 
     #[test]
-    fn fewer_shards_too_many_and_format_1_are_refused() {
-        for (shards, format) in [(3, 2), (SHARDS_MAX + 1, 2), (5, 1)] {
+    fn fewer_shards_and_too_many_are_refused() {
+        for shards in [3, SHARDS_MAX + 1] {
             let mut placement = cluster(4, 1, &[]);
-            placement.format = FormatVersion(format);
-            assert!(grow(&mut placement, shards, &able, Millis(1)).is_err(), "{shards}");
+            assert!(
+                grow(&mut placement, shards, &able, &|_| false, Millis(1)).is_err(),
+                "{shards}"
+            );
         }
     }
 
@@ -238,7 +229,7 @@ mod tests {
             let mut next = added.clone();
             next.version += 1;
             for _ in 0..3 {
-                grow_with_empty(&mut next, 8, &able, &is_empty, Millis(1)).expect("growth is allowed");
+                grow(&mut next, 8, &able, &is_empty, Millis(1)).expect("growth is allowed");
             }
             check(&added, &next).expect("an allowed step");
             let empty = next.moves.iter().filter(|known| is_empty(known.unit.slot())).count();

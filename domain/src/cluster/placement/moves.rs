@@ -125,7 +125,7 @@ pub const ACTIVE_MAX: usize = 4;
 /// Moves that are over and still told of.
 const OVER_MAX: usize = 16;
 /// Most tenants that live apart from their slot.
-pub const PINS_MAX: usize = 1_024;
+pub(crate) const PINS_MAX: usize = 1_024;
 /// Longest reason of an abort in bytes.
 const WHY_BYTES_MAX: usize = 512;
 
@@ -144,7 +144,7 @@ impl Placement {
     }
 
     /// The shard that a tenant is pinned to.
-    pub fn pin_of(&self, tenant: &TenantId) -> Option<ShardId> {
+    pub(crate) fn pin_of(&self, tenant: &TenantId) -> Option<ShardId> {
         let at = self.pins.binary_search_by(|(pinned, _)| pinned.cmp(tenant)).ok()?;
         self.pins.get(at).map(|(_, shard)| *shard)
     }

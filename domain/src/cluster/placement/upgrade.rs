@@ -1,5 +1,5 @@
-//! Raising the format version of the whole cluster: only an operator does, only when every node supports the next version,
-//! and never back.
+//! Raising the format version of the whole cluster: only when every node supports the next version, and never back. The cluster
+//! reaches [`FormatVersion::SERVED_MIN`] by itself, and any later version when an operator says so.
 
 use super::Refused;
 use crate::base::format::FormatVersion;
@@ -13,8 +13,30 @@ pub fn target(now: &Placement) -> FormatVersion {
 
 /// The placement with the version that every node supports. None if it is active already.
 pub fn finalize(now: &Placement) -> Result<Option<Placement>, Refused> {
-    let target = target(now);
-    if target == now.format {
+    advance(now, target(now))
+}
+
+/// The placement with the oldest version that is served. None if the cluster is served already.
+///
+/// A later version would be supported too, but would end the way back to the previous release.
+pub fn raise(now: &Placement) -> Result<Option<Placement>, Refused> {
+    advance(now, FormatVersion::SERVED_MIN)
+}
+
+/// Says why data of a format is not served.
+pub fn check_served(format: FormatVersion) -> Result<(), Refused> {
+    if format >= FormatVersion::SERVED_MIN {
+        return Ok(());
+    }
+    Err(Refused(format!(
+        "the cluster's data has format {format}, and is served once it has been raised to format {}; that waits until every node \
+         runs this release, and on a single server for its backup; see `waggle status`",
+        FormatVersion::SERVED_MIN
+    )))
+}
+
+fn advance(now: &Placement, target: FormatVersion) -> Result<Option<Placement>, Refused> {
+    if target <= now.format {
         return Ok(None);
     }
     let others: Vec<String> = present(now)
@@ -24,7 +46,7 @@ pub fn finalize(now: &Placement) -> Result<Option<Placement>, Refused> {
     if !others.is_empty() {
         return Err(Refused(format!(
             "not every node supports format version {target}: {}; start the new release there, or remove the node \
-             with `waggle nodes decommission`, and try again",
+             with `waggle nodes decommission`",
             others.join(", ")
         )));
     }
@@ -113,6 +135,24 @@ mod tests {
         placement::check(&now, &next).expect("allowed");
         assert_eq!(next.format, FormatVersion(2));
         assert_eq!(finalize(&next), Ok(None), "once more changes nothing");
+    }
+
+    #[test]
+    fn old_data_rises_to_the_oldest_served_version_and_no_further() {
+        let mut now = cluster(&[(1, 10), (1, 3), (1, 10)]);
+        now.format = FormatVersion(3);
+        assert!(check_served(now.format).is_err());
+        let refused = raise(&now).expect_err("node 2 has not started with this release").0;
+        assert!(refused.contains("version 9: node 2 (supports 1 to 3);"), "{refused}");
+
+        now.nodes[1].state = NodeState::Gone;
+        let mut next = raise(&now).expect("the others support it").expect("something to do");
+        placement::check(&now, &next).expect("allowed");
+        assert_eq!(next.format, FormatVersion(9));
+        assert_eq!(check_served(next.format), Ok(()));
+        assert_eq!(raise(&next), Ok(None));
+        next.format = FormatVersion(10);
+        assert_eq!(raise(&next), Ok(None));
     }
 
     #[test]

@@ -7,7 +7,6 @@ use crate::base::time::Millis;
 
 /// The numbers are persisted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum SelectorKind {
     /// An author, session, project or memory. An item shows by itself whether it was meant.
     Name = 1,
@@ -30,7 +29,6 @@ impl SelectorKind {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ErasureRecord {
     pub kind: SelectorKind,
     pub digest: ErasedId,
@@ -53,7 +51,6 @@ impl ErasureRecord {
 
 /// What a record of [`SelectorKind::Name`] is the hash of.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Name {
     Author(String),
     /// By its key.

@@ -56,9 +56,9 @@ impl Retention {
         self.unmarked_until.or(self.erased_at).unwrap_or_default()
     }
 
-    pub const RUNS_KEPT: usize = 100;
+    pub(crate) const RUNS_KEPT: usize = 100;
     pub const DAYS: RangeInclusive<u32> = 1..=36_500;
-    pub const INTERVAL_HOURS: RangeInclusive<u32> = 1..=8_760;
+    pub(crate) const INTERVAL_HOURS: RangeInclusive<u32> = 1..=8_760;
     pub const BATCH_SIZE: RangeInclusive<u32> = 1..=10_000;
     pub const BATCH_SIZE_DEFAULT: u32 = 1_000;
 

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Decisions, Projects, path_of};
-use crate::base::format::FormatVersion;
 use crate::base::scope::name_key;
 use crate::governance::members::{Access, Change, Member, entry_name, keys_below};
 use crate::governance::policy::Policies;
@@ -58,7 +57,6 @@ impl Edit {
 
 /// What an edit must know beyond the projects.
 pub struct Circumstances<'a> {
-    pub format: FormatVersion,
     /// The names of the projects that hold anything, by key.
     pub in_use: &'a BTreeMap<String, String>,
     /// How the share rules treat the project with a key, for each peer with which it crosses.
@@ -83,7 +81,6 @@ pub enum Refusal {
     Invalid(&'static str, String),
     NotFound(String),
     TooLarge(String),
-    NeedsFormat(FormatVersion),
 }
 
 /// What an administrator is told. Projects have their shown names.
@@ -110,13 +107,6 @@ pub(super) fn unknown(name: &str) -> Refusal {
     ))
 }
 
-fn require(format: FormatVersion, cx: &Circumstances<'_>) -> Result<(), Refusal> {
-    if cx.format < format {
-        return Err(Refusal::NeedsFormat(format));
-    }
-    Ok(())
-}
-
 impl Projects {
     /// Returns the projects after all of `edits`. `before` differs from `self` if a policy file has replaced the list.
     pub fn edit(mut self, before: &Self, edits: &[Edit], cx: &Circumstances<'_>) -> Result<(Self, Report), Refusal> {
@@ -130,10 +120,7 @@ impl Projects {
         if !edits.is_empty() && self.list != before.list {
             self.list.drop_unlisted_descriptions();
         }
-        if cx.format < FormatVersion::NINTH {
-            self.drop_settings_of_format_9();
-        }
-        self.check_size(before, cx.format)?;
+        self.check_size(before)?;
         for edit in edits {
             if let Edit::Members(name, _) = edit
                 && edits.contains(&Edit::Add(name.clone()))
@@ -178,7 +165,6 @@ impl Projects {
             Edit::Add(name) => self.add(name.trim(), report)?,
             Edit::Remove(name) => self.remove(name.trim(), cx, report)?,
             Edit::Finish(name) => {
-                require(FormatVersion::NINTH, cx)?;
                 let name = project_name("name", name)?;
                 if !self.exists(name, cx) {
                     return Err(unknown(name));
@@ -187,18 +173,9 @@ impl Projects {
             }
             Edit::Rename { name, new_name } => self.rename(name, new_name, cx, report)?,
             Edit::Describe { name, description } => {
-                require(FormatVersion::SEVENTH, cx)?;
                 self.describe(name.trim(), description.trim())?;
             }
             Edit::Members(name, change) => {
-                require(
-                    if change.inherits {
-                        FormatVersion::NINTH
-                    } else {
-                        FormatVersion::EIGHTH
-                    },
-                    cx,
-                )?;
                 self.change_members(project_name("name", name)?, change, report)?;
             }
             Edit::Confirm(name) => {
@@ -259,14 +236,10 @@ impl Projects {
         let path = path_of(name);
         let shown = self.shown(name).to_owned();
         if self.access(path) != Access::Open && self.exists(path, cx) {
-            let outcome = if cx.format < FormatVersion::NINTH {
-                "it stays as it is; finishing it needs `waggle cluster finalize-upgrade`"
-            } else {
-                self.finish_here(path, true, report);
-                "it is finished instead: it takes no new text, and keeps its readers"
-            };
+            self.finish_here(path, true, report);
             report.warnings.push(format!(
-                "{shown:?} has members, whose notes would become personal, so {outcome}"
+                "{shown:?} has members, whose notes would become personal, so it is finished instead: it takes no new text, and \
+                 keeps its readers"
             ));
             return Ok(());
         }

@@ -19,7 +19,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::rename::plain_name;
 use super::rules::stray_rules;
 use super::{Circumstances, Projects, Report, path_of};
-use crate::base::format::FormatVersion;
 use crate::base::scope::name_key;
 use crate::governance::members::{Access, Entry, entry_name};
 
@@ -263,7 +262,7 @@ impl Projects {
         // A project comes before those below it, which may be exceptions to it.
         said.sort_by_cached_key(|one| name_key(path_of(&one.name)));
         for decision in &said {
-            self.follow_states(&before, decisions, decision, cx, report);
+            self.follow_states(&before, decisions, decision);
         }
         let nothing = Followed {
             site: decisions.site.clone(),
@@ -359,14 +358,7 @@ impl Projects {
         self.add_name(name, other, cx, &mut Report::default()).is_ok()
     }
 
-    fn follow_states(
-        &mut self,
-        before: &Self,
-        decisions: &Decisions,
-        decision: &Decision,
-        cx: &Circumstances<'_>,
-        report: &mut Report,
-    ) {
+    fn follow_states(&mut self, before: &Self, decisions: &Decisions, decision: &Decision) {
         let key = name_key(&decision.name);
         let Ok(path) = entry_name(&decision.name) else { return };
         let Followed {
@@ -382,12 +374,7 @@ impl Projects {
             is_read_only = read_only.turn(decision.is_read_only, is_read_only && !was_invited);
         }
         let access = if is_read_only { Access::ReadOnly } else { Access::Open };
-        if cx.format < FormatVersion::EIGHTH {
-            let site = &decisions.site;
-            report.warnings.extend(
-                is_read_only.then(|| format!("{path:?} is read-only at {site}, but that needs data format 8 here")),
-            );
-        } else if self.access(path) != access && self.access(path) != Access::Restricted {
+        if self.access(path) != access && self.access(path) != Access::Restricted {
             let kept = if is_read_only { entry } else { Entry::default() };
             for key in self.list.names_of(path) {
                 self.put_entry(

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use super::{Projects, Refusal};
-use crate::base::format::FormatVersion;
 use crate::base::scope::name_key;
 use crate::governance::members::Entries;
 use crate::governance::repositories::{check_entry, is_shared_name};
@@ -21,7 +20,6 @@ struct Size {
     what: &'static str,
     count: usize,
     limit: usize,
-    limit_before_format_9: usize,
 }
 
 impl Projects {
@@ -36,36 +34,25 @@ impl Projects {
             member_bytes += entry.members.iter().map(|one| one.to_string().len()).sum::<usize>();
         }
         let lists: usize = self.to_policy().texts.values().map(|values| values.len()).sum();
-        let size = |what, count, limit, limit_before_format_9| Size {
-            what,
-            count,
-            limit,
-            limit_before_format_9,
-        };
+        let size = |what, count, limit| Size { what, count, limit };
         vec![
-            size("entries in its list", entries.len(), PROJECTS_MAX, 64),
-            size("further names of projects", list.aliases.len(), PROJECTS_MAX, 64),
-            size("descriptions", list.descriptions.len(), PROJECTS_MAX, 64),
-            size(
-                "names with members of their own",
-                self.entries.0.len(),
-                PROJECTS_MAX,
-                500,
-            ),
-            size("finished names", self.finished.len(), PROJECTS_MAX, 0),
-            size("settings of projects", lists, VALUES_MAX, VALUES_MAX),
-            size("bytes of members", member_bytes, BYTES_MAX, 64 << 10),
+            size("entries in its list", entries.len(), PROJECTS_MAX),
+            size("further names of projects", list.aliases.len(), PROJECTS_MAX),
+            size("descriptions", list.descriptions.len(), PROJECTS_MAX),
+            size("names with members of their own", self.entries.0.len(), PROJECTS_MAX),
+            size("finished names", self.finished.len(), PROJECTS_MAX),
+            size("settings of projects", lists, VALUES_MAX),
+            size("bytes of members", member_bytes, BYTES_MAX),
             size(
                 "bytes of names, descriptions and members",
                 list_bytes + member_bytes,
-                BYTES_MAX,
                 BYTES_MAX,
             ),
         ]
     }
 
     /// The list for a tenant that shared every project without one: what it stores, and what has members. `*` if those exceed a limit.
-    pub fn first_list(stored: Vec<String>, members: &Entries, format: FormatVersion) -> Vec<String> {
+    pub fn first_list(stored: Vec<String>, members: &Entries) -> Vec<String> {
         let mut in_use = BTreeMap::new();
         for (key, entry) in members.iter() {
             in_use.insert(key.to_owned(), entry.name.clone());
@@ -79,30 +66,20 @@ impl Projects {
         let names = Vec::from_iter(in_use.into_values().filter(is_listable));
         let mut listed = Self::default();
         listed.list.set_entries(&names);
-        if listed.check_size(&Self::default(), format).is_err() {
+        if listed.check_size(&Self::default()).is_err() {
             return vec!["*".to_owned()];
         }
         names
     }
 
     /// A tenant that is above a limit, as after a restore, can still make any change that adds nothing there.
-    pub(super) fn check_size(&self, before: &Self, format: FormatVersion) -> Result<(), Refusal> {
+    pub(super) fn check_size(&self, before: &Self) -> Result<(), Refusal> {
         for (size, earlier) in self.sizes().into_iter().zip(before.sizes()) {
-            let Size { what, count, .. } = size;
-            let (limit, advice) = if format < FormatVersion::NINTH && count <= size.limit {
-                (
-                    size.limit_before_format_9,
-                    "`waggle cluster finalize-upgrade` raises it",
-                )
-            } else {
-                (
-                    size.limit,
-                    "cover projects with a pattern such as github.com/acme/*, and people with groups",
-                )
-            };
+            let Size { what, count, limit } = size;
             if count > limit && count > earlier.count {
                 return Err(Refusal::TooLarge(format!(
-                    "nothing was changed: the tenant would have {count} {what}, and the limit is {limit}; {advice}"
+                    "nothing was changed: the tenant would have {count} {what}, and the limit is {limit}; cover projects with \
+                     a pattern such as github.com/acme/*, and people with groups"
                 )));
             }
         }
@@ -116,7 +93,7 @@ mod tests {
 
     #[test]
     fn a_first_list_has_the_shared_projects_or_admits_all_if_they_are_too_many() {
-        let first = |stored| Projects::first_list(stored, &Entries::default(), FormatVersion::TENTH);
+        let first = |stored| Projects::first_list(stored, &Entries::default());
         let stored = ["Shop", "", "*", ".all", "shop/users/ida"].map(str::to_owned);
         assert_eq!(first(stored.to_vec()), ["Shop"]);
         let many = (0..=PROJECTS_MAX).map(|number| format!("client-{number}"));

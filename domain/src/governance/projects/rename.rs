@@ -3,7 +3,6 @@
 use super::edit::{project_name, unknown};
 use super::rules::stray_rules;
 use super::{Circumstances, Projects, Refusal, Report};
-use crate::base::format::FormatVersion;
 use crate::base::scope::name_key;
 use crate::governance::members::{Access, Entry, keys_below};
 use crate::governance::repositories::check_alias;
@@ -62,11 +61,6 @@ impl Projects {
             ));
         }
         drop(below);
-        if cx.format < FormatVersion::NINTH {
-            report.warnings.push(format!(
-                "both names work, but {new_name:?} is shown only if you repeat this after `waggle cluster finalize-upgrade`"
-            ));
-        }
         self.shown_names.insert(key, new_name.to_owned());
         Ok(())
     }

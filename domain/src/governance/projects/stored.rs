@@ -175,15 +175,6 @@ impl Projects {
                 .any(|name| policy.texts.contains_key(*name))
     }
 
-    pub(super) fn drop_settings_of_format_9(&mut self) {
-        self.shown_names.clear();
-        self.finished.clear();
-        self.followed.clear();
-        for entry in self.entries_mut().values_mut() {
-            entry.pattern = None;
-        }
-    }
-
     /// For a restore. Nothing that either state closes is open afterwards, and the later one gives names, listings and finished states.
     pub fn take_from(&mut self, later: &Self) {
         Arc::make_mut(&mut self.entries).narrow_to(&later.entries);

@@ -1,7 +1,6 @@
 mod edits;
 
 use super::*;
-use crate::base::format::FormatVersion;
 use crate::base::owner::PersonId;
 use crate::governance::members::{Change, Member, entry_name};
 use crate::governance::permissions::Right;
@@ -18,7 +17,6 @@ fn members(words: &str) -> BTreeSet<Member> {
 /// `in_use` are the keys of the projects that hold memory. Those that start with `local` cross to no site.
 fn try_edit(projects: &mut Projects, in_use: &[&str], edits: &[Edit]) -> Result<Report, Refusal> {
     let cx = Circumstances {
-        format: FormatVersion::NINTH,
         in_use: &in_use
             .iter()
             .map(|key| ((*key).to_owned(), (*key).to_owned()))

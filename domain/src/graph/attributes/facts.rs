@@ -64,7 +64,6 @@ impl Standing {
 
 /// Who may replace or end an imported memory by importing again.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Owner {
     /// The file with this digest of its name, which is its only source.
     File(String),
@@ -107,7 +106,6 @@ impl LineFacts {
     }
 
     /// Those that a memory takes to another project. The others refer to memories or a file of the one that it leaves.
-    #[doc(hidden)]
     #[must_use]
     pub fn for_move(self) -> Self {
         Self {
@@ -391,23 +389,6 @@ pub(crate) fn writers(tags: &[String]) -> Vec<Principal> {
         .filter(|(key, _)| *key == WRITER)
         .map(|(_, writer)| parse_writer(writer))
         .collect()
-}
-
-/// Gives a revision of an earlier site the facts of `local` that it was not sent or could not store. Those of a text still lapse
-/// if it has edited that.
-pub(crate) fn inherit(tags: &mut Vec<String>, local: &Memory, site: &str) {
-    let mut known = local.tags.clone();
-    if tags.iter().any(|tag| is_fact(tag)) {
-        let is_same_text = tags.contains(&extension::entry(WORDING, &wording(&local.label, &local.content)));
-        known.retain(|tag| is_same_text && is_sentence(tag) && !tags.contains(tag));
-    } else {
-        known.retain(|tag| is_fact(tag));
-        qualify_writers(&mut known, site);
-    }
-    if !known.is_empty() && tags.len() + known.len() <= ENTRIES_MAX {
-        tags.extend(known);
-        tags.sort();
-    }
 }
 
 /// Names local writers as other sites see them.

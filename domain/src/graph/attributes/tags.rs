@@ -133,7 +133,7 @@ impl MemoryAttributes {
 }
 
 /// Whether apply keeps a tag when a command replaces the tags.
-pub fn survives_update(tag: &str, format: FormatVersion) -> bool {
+pub(crate) fn survives_update(tag: &str, format: FormatVersion) -> bool {
     match Provenance::from_tag(tag) {
         Some(Provenance::Extracted | Provenance::Decomposed | Provenance::User | Provenance::Assistant) => true,
         Some(Provenance::Pasted | Provenance::Curated) => format >= FormatVersion::FOURTH,
@@ -168,19 +168,16 @@ pub(crate) fn add_audience(stored: &mut Vec<String>) {
 }
 
 /// Whether an entry ties a memory to a page that imports keep up to date.
-#[doc(hidden)]
 pub fn is_of_place(tag: &str) -> bool {
     matches!(key_of(tag), Some(SECTION | SOURCE | PAGE_STATUS))
 }
 
 /// Whether it does that, or names the document.
-#[doc(hidden)]
 pub fn is_of_document(tag: &str) -> bool {
     is_of_place(tag) || key_of(tag) == Some(DOCUMENT)
 }
 
 /// The path of the page that it names.
-#[doc(hidden)]
 pub fn document(tag: &str) -> Option<&str> {
     extension::parse(tag)
         .filter(|(key, _)| *key == DOCUMENT)
@@ -208,22 +205,6 @@ pub(crate) fn rebase(planned: &mut Vec<String>, read: &[String], present: &[Stri
             .filter(|tag| !then.contains(tag))
             .map(|tag| (*tag).to_owned()),
     );
-}
-
-/// Gives the tags of a peer's revision what a site before format 6 cannot have kept of the extension of `local`. A later site
-/// may have removed folders and a branch on purpose, but it removes no other key.
-pub(crate) fn inherit(tags: &mut Vec<String>, local: &[String], is_peer_later: bool) {
-    // Facts describe one revision, so none is inherited.
-    let own_facts = Vec::from_iter(tags.extract_if(.., |tag| facts::is_fact(tag)));
-    if !extension::is_in(tags) {
-        let (_, mut pairs) = extension::split(&facts::without(local));
-        pairs.retain(|(key, _)| !is_peer_later || !NARROWING.contains(&key.as_str()));
-        *tags = extension::join(std::mem::take(tags), pairs);
-    }
-    if !own_facts.is_empty() {
-        tags.extend(own_facts);
-        tags.sort();
-    }
 }
 
 fn key_of(tag: &str) -> Option<&str> {
@@ -478,19 +459,6 @@ mod tests {
             &list("$folder=b other pinned"),
         );
         assert_eq!(planned, list("charts $folder=b pinned"));
-    }
-
-    #[test]
-    fn an_edit_at_an_earlier_site_strips_nothing() {
-        let local = list("$audience=team $folder=a $tag=curated $tag=todo");
-        for (is_peer_later, expected) in [
-            (false, "$audience=team $folder=a $tag=curated pinned"),
-            (true, "$audience=team $tag=curated pinned"),
-        ] {
-            let mut tags = list("curated pinned");
-            inherit(&mut tags, &local, is_peer_later);
-            assert_eq!(tags, list(expected));
-        }
     }
 
     #[test]

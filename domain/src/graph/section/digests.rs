@@ -27,7 +27,7 @@ pub const fn words_in(digest: u128) -> u64 {
 }
 
 /// An erasure does not know whether a text is code, where tags count, or an item of a list, whose number does not.
-pub fn of_erased(text: &str) -> [u64; 3] {
+pub(crate) fn of_erased(text: &str) -> [u64; 3] {
     let plain = without_markup(text);
     [text, &plain, sentences::without_marker(&plain)].map(of_words)
 }

@@ -1,9 +1,8 @@
 //! What a memory owes to something that is erased, although it does not contain it.
 
-use crate::base::id::Principal;
 use crate::governance::erasure::literal::{Literal, is_unspaced_sentence};
 use crate::graph::attributes::Provenance;
-use crate::graph::memory::{ChangeReason, Evidence, Memory, Version};
+use crate::graph::memory::{Evidence, Memory};
 use crate::state::tables::typed::TenantRows;
 
 /// A shorter part of an erased text could have been said anywhere.
@@ -64,21 +63,4 @@ pub(super) fn is_made_from(literal: &Literal, memory: &Memory, evidence: &[Evide
     let shared = words(&memory.content).filter(|word| word.len() > 2 && literal.contains(word));
     let restates = 2 * shared.count() >= words(&memory.content).count();
     restates || is_fragment(literal, &memory.content) || quoting.iter().any(|evidence| literal.contains(&evidence.text))
-}
-
-/// The versions that were replaced by a duplicate write which added tags or metadata, and whose evidence is `selected`.
-/// A version does not record its session, so it counts unless evidence that stays was given at that very moment.
-pub(crate) fn merges(memory: &Memory, versions: &[Version], evidence: &[Evidence], selected: &[&Evidence]) -> Vec<u32> {
-    let spoke = |author: &Principal| selected.iter().any(|evidence| evidence.author == *author);
-    let is_of_another = |version: &Version| {
-        let same_moment = evidence.iter().filter(|one| one.observed_at == version.replaced_at);
-        same_moment.map(|one| selected.contains(&one)).max() == Some(false)
-    };
-    let merged = versions.iter().filter(|version| {
-        version.reason == ChangeReason::Merge
-            && spoke(&version.replaced_by)
-            && !is_of_another(version)
-            && (version.note == Version::ADDED_METADATA || !version.added_tags(memory, versions).is_empty())
-    });
-    merged.map(|version| version.version).collect()
 }

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::notes::{retraction, rewordings};
 use super::select::memory_with_turns;
-use crate::base::format::FormatVersion;
 use crate::base::id::{MemoryId, TurnId};
 use crate::base::kind::Role;
 use crate::governance::erasure::Target;
@@ -21,9 +20,6 @@ const REACH: u32 = 64;
 /// `None` if the memory never existed.
 pub(crate) fn targets(rows: TenantRows<'_>, id: MemoryId) -> Option<Vec<Target>> {
     let named = memory_with_turns(rows, id)?;
-    if rows.format() < FormatVersion::FIFTH {
-        return Some(named);
-    }
     let turn_of = |target: &Target| match target {
         Target::Turn(id) => rows.live_or_trashed(|rows| rows.turn_row(*id)),
         _ => None,

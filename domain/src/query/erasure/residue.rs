@@ -33,7 +33,7 @@ impl Search<'_> {
     }
 
     /// The kind of a row that still holds something selected.
-    pub fn residue_in(&self, rows: TenantRows<'_>, row: &Row) -> Option<&'static str> {
+    pub(crate) fn residue_in(&self, rows: TenantRows<'_>, row: &Row) -> Option<&'static str> {
         if self.is_textual() {
             return self.text_in(row);
         }

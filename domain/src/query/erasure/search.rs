@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 use super::records::names_of;
 use super::select::{Cursor, Matcher};
 use super::{contribution, derived, edits, episode, residue};
-use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, MemoryId, Principal};
 use crate::base::kind::Confidence;
 use crate::base::scope::Scope;
@@ -33,7 +32,6 @@ use crate::state::tables::{Row, TenantKey};
 pub(super) const PAGE: usize = 64;
 
 /// What to erase.
-#[non_exhaustive]
 pub enum Search<'a> {
     Names(BTreeSet<Name>),
     Pattern(Matcher<'a>),
@@ -42,7 +40,6 @@ pub enum Search<'a> {
 }
 
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Found {
     pub targets: Vec<Target>,
     /// Memories that stay, and may have some of what is erased.
@@ -228,10 +225,7 @@ impl Search<'_> {
             (TenantKey::Memory(id), _) => return self.memory(rows, *id, found),
             // Otherwise it is judged with its memory.
             (TenantKey::Evidence(memory, _), Some(Row::Evidence(evidence)))
-                if self.evidence(rows, &evidence)
-                    && (self.is_textual()
-                        || rows.format() < FormatVersion::FIFTH
-                        || Sources::read(rows, *memory).is_none()) =>
+                if self.evidence(rows, &evidence) && (self.is_textual() || Sources::read(rows, *memory).is_none()) =>
             {
                 Some(Target::Evidence(*memory, vec![evidence.id]))
             }
@@ -325,17 +319,13 @@ impl Search<'_> {
     }
 
     pub(super) fn link(&self, rows: TenantRows<'_>, link: &Link) -> bool {
-        let has_rule = rows.format() >= FormatVersion::FIFTH;
         let has_their_note = link.resolution.as_ref().is_some_and(|resolved| {
             resolved.by.as_ref().is_some_and(|by| self.is_author(by))
-                && !(resolved.note.is_empty() || (has_rule && is_by_curator(&resolved.note)))
+                && !(resolved.note.is_empty() || is_by_curator(&resolved.note))
         });
         // What the rules or a curator drew belongs to its source, and not to the credential that they ran under.
-        let follows_source = || {
-            has_rule
-                && link.confidence != Confidence::Explicit
-                && (link.reason == TAG || self.is_inherited(rows, link.source))
-        };
+        let follows_source =
+            || link.confidence != Confidence::Explicit && (link.reason == TAG || self.is_inherited(rows, link.source));
         residue::of_link(link).any(|text| self.matches(text))
             || has_their_note
             || (self.is_author(&link.author) && !follows_source())

@@ -7,13 +7,11 @@ use super::copies::PAGE;
 use super::search::Search;
 use crate::base::format::FormatVersion;
 use crate::base::id::{MemoryId, Principal};
-use crate::base::removal_flag::RemovalFlag;
 use crate::governance::erasure::{Contribution, Target};
 use crate::graph::attributes::{extension, facts, tags};
 use crate::graph::memory::Memory;
 use crate::graph::section::{
-    DISTINCT_BYTES_MIN, ErasedParts, SectionLocation, digests, is_keeper, mark_of_erased_text, project_digest,
-    sentences, wording_of,
+    DISTINCT_BYTES_MIN, ErasedParts, SectionLocation, digests, is_keeper, project_digest, sentences, wording_of,
 };
 use crate::query::ownership::Sources;
 use crate::query::tenant_restore::walk;
@@ -102,9 +100,9 @@ fn imported_content(sources: &Sources) -> &str {
 
 impl Search<'_> {
     /// Marks the parts of a section that have the erased text, so that no import stores them again, whatever changes around them.
-    pub(super) fn marks_of_text(&self, rows: TenantRows<'_>, sources: &Sources) -> Option<Target> {
+    pub(super) fn marks_of_text(&self, sources: &Sources) -> Option<Target> {
         let memory = &sources.memory;
-        if rows.format() < FormatVersion::EIGHTH || !memory.attributes().is_document() {
+        if !memory.attributes().is_document() {
             return None;
         }
         let earlier = sources.versions.iter().map(|version| &version.content);
@@ -140,30 +138,21 @@ impl Search<'_> {
         let (label, body) = content.split_once('\n').unwrap_or(("", content));
         let is_in_heading = label.split(" › ").any(|part| self.matches(part));
         let spares_body = !self.matches(content) || (is_in_heading && !self.matches(body));
-        if rows.format() >= FormatVersion::NINTH {
-            // Digests ignore tags. If the text is inside one, a mark would hit only the words around it, so the whole section stays out.
-            let is_in_tag = |part: &&str| self.matches(part) && !self.matches(&digests::without_markup(part));
-            let (in_tags, plain): (Vec<_>, Vec<_>) = parts.into_iter().partition(is_in_tag);
-            let mut all = BTreeSet::from_iter(plain.into_iter().flat_map(digests::of_erased));
-            all.extend(in_tags.iter().map(|part| digests::of_words(part)));
-            let is_complete = all.len() <= ErasedParts::PARTS_MAX && in_tags.is_empty();
-            return Some(Target::Parts(ErasedParts {
-                section: memory.id,
-                project: project_digest(&project),
-                parts: all.into_iter().take(ErasedParts::PARTS_MAX).collect(),
-                is_searched: is_searched && is_complete,
-                spares_body,
-                is_in_heading,
-                holders: Vec::new(),
-            }));
-        }
-        let mut marks = Vec::from_iter(parts.into_iter().map(|part| mark_of_erased_text(&project, part)));
-        marks.extend(is_searched.then(|| RemovalFlag::SectionSearched(memory.id).key()));
-        marks.extend(spares_body.then(|| RemovalFlag::OnlyHistoryErased(memory.id).key()));
-        marks.sort();
-        marks.dedup();
-        marks.retain(|mark| !rows.has_flag_key(*mark));
-        (!marks.is_empty()).then_some(Target::Marks(marks))
+        // Digests ignore tags. If the text is inside one, a mark would hit only the words around it, so the whole section stays out.
+        let is_in_tag = |part: &&str| self.matches(part) && !self.matches(&digests::without_markup(part));
+        let (in_tags, plain): (Vec<_>, Vec<_>) = parts.into_iter().partition(is_in_tag);
+        let mut all = BTreeSet::from_iter(plain.into_iter().flat_map(digests::of_erased));
+        all.extend(in_tags.iter().map(|part| digests::of_words(part)));
+        let is_complete = all.len() <= ErasedParts::PARTS_MAX && in_tags.is_empty();
+        Some(Target::Parts(ErasedParts {
+            section: memory.id,
+            project: project_digest(&project),
+            parts: all.into_iter().take(ErasedParts::PARTS_MAX).collect(),
+            is_searched: is_searched && is_complete,
+            spares_body,
+            is_in_heading,
+            holders: Vec::new(),
+        }))
     }
 
     /// The sentences of each shortest run that has the text, such as a name with "Dr." in it.

@@ -4,13 +4,9 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
-use super::search::{Found, Search};
-use crate::base::id::{ErasedId, LinkId, MemoryId, Principal, TurnId};
+use crate::base::id::{ErasedId, LinkId, MemoryId, TurnId};
 use crate::governance::erasure::Target;
-use crate::governance::erasure::literal::Literal;
-use crate::governance::erasure::record::Name;
 use crate::graph::memory::Memory;
-use crate::state::tables::Row;
 use crate::state::tables::typed::TenantRows;
 
 /// More than the versions, or the evidence, that one memory keeps.
@@ -18,24 +14,6 @@ pub(crate) const HISTORY_MAX: usize = (Memory::VERSIONS_KEPT_MAX + Memory::EVIDE
 
 /// Whether a text contains what is to be erased.
 pub type Matcher<'a> = &'a dyn Fn(&str) -> bool;
-
-/// What to erase.
-#[derive(Clone, Copy)]
-pub enum Selector<'a> {
-    /// A session of one project, given by its key, or of any.
-    Session {
-        project: Option<&'a str>,
-        id: &'a str,
-    },
-    Author(&'a Principal),
-    Text(Matcher<'a>),
-    /// What contains a text, and what was derived from it.
-    Literal(&'a Literal),
-    /// Every credential of a person.
-    Authors(&'a [Principal]),
-    /// A project by its key.
-    Project(&'a str),
-}
 
 /// The position of a scan: the kind of rows, in scan order, and the last one that was read.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,44 +47,6 @@ pub fn memory_with_turns(rows: TenantRows<'_>, id: MemoryId) -> Option<Vec<Targe
     turns.retain(|turn| rows.turn_without_body(*turn).is_some() || rows.trash_entry(*turn).is_some());
     let turns = turns.into_iter().map(Target::Turn);
     Some(std::iter::once(Target::Memory(memory.id)).chain(turns).collect())
-}
-
-impl Selector<'_> {
-    /// Adds the targets in the page after `cursor`. Returns where to continue, or `None` at the end.
-    pub fn scan_page(self, rows: TenantRows<'_>, cursor: Cursor, targets: &mut Vec<Target>) -> Option<Cursor> {
-        let mut found = Found::default();
-        let next = Search::from(self).scan_page(rows, cursor, &mut found);
-        targets.append(&mut found.targets);
-        next
-    }
-
-    /// The kind of a row that still holds something selected.
-    pub fn residue_in(self, rows: TenantRows<'_>, row: &Row) -> Option<&'static str> {
-        Search::from(self).residue_in(rows, row)
-    }
-}
-
-impl<'a> From<Selector<'a>> for Search<'a> {
-    fn from(selector: Selector<'a>) -> Self {
-        match selector {
-            Selector::Text(matcher) => Self::Pattern(matcher),
-            Selector::Literal(literal) => Self::Literal(literal),
-            Selector::Author(author) => Self::Names([Name::Author(author.0.clone())].into()),
-            Selector::Authors(all) => Self::Names(all.iter().map(|author| Name::Author(author.0.clone())).collect()),
-            Selector::Project(key) => Self::Names([Name::Project(key.to_owned())].into()),
-            Selector::Session { project, id } => {
-                let (id, project) = (id.to_owned(), project.map(str::to_owned));
-                Self::Names(
-                    [Name::Session {
-                        id,
-                        project,
-                        author: None,
-                    }]
-                    .into(),
-                )
-            }
-        }
-    }
 }
 
 impl fmt::Display for Cursor {

@@ -92,7 +92,7 @@ pub fn erased_writers(rows: TenantRows<'_>, peer: &str, key: RecordKey) -> BTree
 }
 
 /// The other site that wrote a memory, a turn or evidence of which this site still has the text, if only in its trash.
-pub fn writing_site(rows: TenantRows<'_>, record: &Record) -> Option<String> {
+pub(crate) fn writing_site(rows: TenantRows<'_>, record: &Record) -> Option<String> {
     let id = record.key.item()?;
     if let Some(value) = record.value() {
         let own = rows.feed_state()?.site;

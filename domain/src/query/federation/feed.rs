@@ -23,8 +23,6 @@ use crate::state::tables::typed::TenantRows;
 
 /// Maximum number of feed entries that [`Outbound::backlog`] examines.
 pub const BACKLOG_MAX: usize = 20_000;
-/// Beside the peer's [`Capabilities`] in the terms: this site's rule for `.all` selects the team's lines.
-const OWN_TEAM_RULE: &str = ".own-team-rule";
 
 /// A record without its content: enough to tell whether a site has it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,7 +45,7 @@ impl Summary {
     /// Whether these rows have that state of the record or a later one.
     pub fn is_known(&self, rows: TenantRows<'_>) -> bool {
         rows.record(self.key).is_some_and(|record| {
-            if record.generation != self.generation && rows.format() >= FormatVersion::FOURTH {
+            if record.generation != self.generation {
                 return record.generation > self.generation
                     || record.erasure_mark().is_some_and(|mark| rows.has_flag_key(mark));
             }
@@ -75,8 +73,7 @@ pub struct Outbound<'a> {
     ours: Sharing,
     theirs: Option<Sharing>,
     sources: Option<BTreeSet<String>>,
-    /// The peer's data format, if this site has format 7 and the terms say it.
-    peer_format: Option<FormatVersion>,
+    capabilities: Option<Capabilities>,
     is_at_least_format_3: bool,
     last_read: RefCell<Option<Rc<Memory>>>,
     /// Up to this sequence, the peer has what this feed allows.
@@ -94,7 +91,7 @@ impl<'a> Outbound<'a> {
             ours: rows.sharing(peer),
             theirs: theirs.cloned(),
             sources: None,
-            peer_format: None,
+            capabilities: None,
             last_read: RefCell::default(),
             is_at_least_format_3: rows.format() >= FormatVersion::THIRD,
             earlier: None,
@@ -106,9 +103,8 @@ impl<'a> Outbound<'a> {
         let theirs = Sharing::from_rules(terms.theirs.clone());
         let mut feed = Self::new(rows, peer, None)
             .with_rules_of_peer(theirs)
-            .with_sources(terms.sources.clone());
-        let has_team_rule =
-            feed.peer_format.is_none() || terms.sources.as_ref().is_some_and(|all| all.contains(OWN_TEAM_RULE));
+            .with_sources(terms.sources.clone(), terms.capabilities);
+        let has_team_rule = feed.capabilities.is_none() || terms.has_own_team_rule;
         feed.ours = Sharing::from_rules(terms.ours.clone()).with_team_rule(has_team_rule);
         feed
     }
@@ -124,11 +120,10 @@ impl<'a> Outbound<'a> {
 
     /// Names the other sites that the peer receives from. Without transit, it gets no text of any further site.
     #[must_use]
-    pub fn with_sources(mut self, sources: Option<BTreeSet<String>>) -> Self {
+    pub fn with_sources(mut self, sources: Option<BTreeSet<String>>, capabilities: Option<Capabilities>) -> Self {
         self.sources = sources.filter(|_| self.is_at_least_format_3);
-        let capabilities = self.sources.as_ref().and_then(Capabilities::among);
-        self.peer_format = capabilities.map(|peer| peer.format);
-        let has_team_rule = capabilities.is_none_or(|peer| peer.has_team_rule);
+        self.capabilities = capabilities.filter(|_| self.sources.is_some());
+        let has_team_rule = self.capabilities.is_none_or(|peer| peer.has_team_rule);
         self.theirs = self.theirs.map(|theirs| theirs.with_team_rule(has_team_rule));
         self
     }
@@ -147,15 +142,18 @@ impl<'a> Outbound<'a> {
     }
 
     fn terms(&self) -> Terms {
-        let mut sources = self.sources.clone();
-        if self.peer_format.is_some() && self.ours.has_team_rule() {
-            sources.get_or_insert_default().insert(OWN_TEAM_RULE.to_owned());
-        }
         Terms {
             ours: self.ours.to_rules(),
             theirs: self.theirs.as_ref().map(Sharing::to_rules).unwrap_or_default(),
-            sources,
+            sources: self.sources.clone(),
+            capabilities: self.capabilities,
+            has_own_team_rule: self.capabilities.is_some() && self.ours.has_team_rule(),
         }
+    }
+
+    /// The peer's format, if the terms say it. Stored terms may be those of a peer that has been upgraded since.
+    fn peer_format(&self) -> Option<FormatVersion> {
+        self.capabilities.map(|peer| peer.format)
     }
 
     fn view_at(&self, from: Checkpoint) -> PeerView {
@@ -168,7 +166,7 @@ impl<'a> Outbound<'a> {
     pub fn view_after(rows: TenantRows<'a>, peer: &'a str, pull: &Pulled) -> PeerView {
         let feed = Self {
             theirs: Some(Sharing::from_rules(pull.rules.clone())),
-            ..Self::new(rows, peer, None).with_sources(pull.sources.clone())
+            ..Self::new(rows, peer, None).with_sources(pull.sources.clone(), pull.capabilities)
         };
         PeerView {
             refused: pull.refused,
@@ -234,17 +232,13 @@ impl<'a> Outbound<'a> {
 
     /// Whether the peer has reached format 7 since it got a record, and may have dropped a part of it before.
     fn may_lack_attributes(&self, record: &Record) -> bool {
-        self.peer_format == Some(FormatVersion::SEVENTH)
-            && self
-                .earlier
-                .as_ref()
-                .is_some_and(|(_, feed)| feed.peer_format < self.peer_format)
-            && record.heads.iter().any(|head| head.value.has_extension())
+        let was_upgraded = |(_, feed): &(u64, Box<Self>)| feed.peer_format() < self.peer_format();
+        self.earlier.as_ref().is_some_and(was_upgraded) && record.heads.iter().any(|head| head.value.has_extension())
     }
 
-    /// Fits a record to what the peer can store.
+    /// Fits a record to what the peer can store. No link runs with a peer below format 7, but apply reads the terms that it once had.
     fn adapt(&self, record: &mut Record, readership: Readership) {
-        let is_before = |format| self.peer_format.is_some_and(|peer| peer < format);
+        let is_before = |format| self.peer_format().is_some_and(|peer| peer < format);
         // Its end users would read the team's line. It still learns that one which it has is retired.
         if readership == Readership::Team && is_before(FormatVersion::SIXTH) {
             record.heads.retain(|head| {
@@ -310,7 +304,7 @@ impl<'a> Outbound<'a> {
             && record.generation > 0
             && !record.is_deleted()
             && readership == Readership::Team
-            && self.peer_format == Some(FormatVersion::FIFTH)
+            && self.peer_format() == Some(FormatVersion::FIFTH)
         {
             record.generation -= 1;
             return Some(record.deleted());
@@ -394,7 +388,7 @@ impl<'a> Outbound<'a> {
     pub fn is_echo(&self, record: &Record) -> bool {
         // Its ID would not tell a restored peer that it has lost the audience.
         let is_teams_text = matches!(record.value(), Some(Value::Memory(memory)) if tags::has_audience(&memory.tags));
-        if is_teams_text && self.peer_format == Some(FormatVersion::SEVENTH) {
+        if is_teams_text && self.capabilities.is_some() {
             return false;
         }
         !record.is_deleted()
@@ -481,8 +475,7 @@ pub fn has_local_aliases(rows: TenantRows<'_>, key: RecordKey) -> bool {
     let RecordKey::Attributes(id) = key else { return false };
     let aliases = rows.memory(id).map(|memory| memory.aliases).unwrap_or_default();
     let mut aliases = aliases.iter();
-    rows.format() >= FormatVersion::THIRD
-        && aliases.any(|alias| wording::is_earlier(alias) || site_of(&alias.author).is_some())
+    aliases.any(|alias| wording::is_earlier(alias) || site_of(&alias.author).is_some())
 }
 
 /// A digest of the attributes in the revisions that one site wrote, or 0 if they have none.

@@ -16,7 +16,6 @@ const CHAIN_MAX: usize = 32;
 
 impl TenantRows<'_> {
     /// The move of a note. If its copy has been moved too, this names the last one.
-    #[doc(hidden)]
     pub fn move_of(&self, original: MemoryId) -> Option<Move> {
         let mut moved = self.one_move(original)?;
         for _ in 0..CHAIN_MAX {
@@ -43,7 +42,6 @@ impl TenantRows<'_> {
     }
 
     /// The peers that get the notes of one project, and not those of another.
-    #[doc(hidden)]
     pub fn sites_left_behind(&self, source: &str, destination: &str) -> BTreeSet<String> {
         let view = self.policy_view();
         let is_left = |peer: &&str| {

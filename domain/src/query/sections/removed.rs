@@ -15,7 +15,6 @@ use crate::state::tables::typed::TenantRows;
 const IMPORT_TIME_STEP: i64 = 3_600 * Millis::SECOND;
 
 impl TenantRows<'_> {
-    #[doc(hidden)]
     pub fn erased_parts(&self, section: MemoryId) -> Option<ErasedParts> {
         match self.removal_row(RemovalKey::ErasedParts(section.into()))? {
             RemovalRow::ErasedParts(parts) => Some(parts),
@@ -24,7 +23,6 @@ impl TenantRows<'_> {
     }
 
     /// Here or at a peer.
-    #[doc(hidden)]
     pub fn last_text_erasure(&self) -> Millis {
         self.retention()
             .unmarked_until()
@@ -32,7 +30,6 @@ impl TenantRows<'_> {
     }
 
     /// Whether a memory had left the trash when the erasure at `searched_at` looked for its text. Nobody knows whether it had that.
-    #[doc(hidden)]
     pub fn is_unsearched(&self, id: MemoryId, searched_at: Millis) -> bool {
         if searched_at == Millis(0) || self.was_erased(id) {
             return false;
@@ -47,7 +44,6 @@ impl TenantRows<'_> {
     }
 
     /// A *guard* is a row whose text was erased, or may have been. It keeps that text out of every page of its project.
-    #[doc(hidden)]
     pub fn is_guard(&self, key: SectionKey, row: &SectionRow, searched_at: Millis) -> bool {
         if matches!(row.presence, Presence::Live | Presence::Held) {
             return row.presence == Presence::Held;
@@ -63,32 +59,27 @@ impl TenantRows<'_> {
         }
     }
 
-    #[doc(hidden)]
     pub fn guards_changed_at(&self) -> Millis {
         self.time_at(RemovalKey::GuardsChanged)
     }
 
     /// When an export last brought a tombstone that may be that of a project's section. It is 0 if none has.
-    #[doc(hidden)]
     pub fn orphan_imported_at(&self, project: u64) -> Millis {
         self.time_at(RemovalKey::OrphanImported(project))
     }
 
     /// When a source's first import ended. It is 0 if none has.
-    #[doc(hidden)]
     pub fn folder_compared_at(&self, project: u64, source: u64) -> Millis {
         self.time_at(RemovalKey::FolderCompared(project, source))
     }
 
     /// A time that is not before the last import of a source's whole folder, if there was one. The arguments are digests.
-    #[doc(hidden)]
     pub fn folder_imported_by(&self, project: u64, source: u64) -> Option<Millis> {
         let noted = self.time_at(RemovalKey::FolderImported(project, source));
         (noted != Millis(0)).then(|| noted.plus(IMPORT_TIME_STEP))
     }
 
     /// The number of sources with sections that a retention run with this cutoff spares.
-    #[doc(hidden)]
     pub fn spared_sources(&self, cutoff: Millis) -> u64 {
         let mut count = 0;
         for import in self.folder_imports() {
@@ -119,7 +110,6 @@ impl TenantRows<'_> {
     }
 
     /// The latest imports, of the sources whose sections a peer is sent.
-    #[doc(hidden)]
     pub fn imports_for(&self, feed: &Outbound<'_>, limit: usize) -> Vec<FolderImport> {
         let mut all = self.folder_imports();
         all.sort_by_key(|import| std::cmp::Reverse(import.at));
@@ -130,7 +120,6 @@ impl TenantRows<'_> {
     }
 
     /// Whether a peer's import is a step later than the one that this site knows, and is of a source that it receives from there.
-    #[doc(hidden)]
     pub fn is_new_import(&self, peer: &str, import: &FolderImport) -> bool {
         if self.folder_imported_by(import.project, import.source) >= Some(import.at) {
             return false;

@@ -120,7 +120,6 @@ pub fn pages<E>(rows: TenantRows<'_>, send: &mut dyn FnMut(RestorePage) -> Resul
 }
 
 /// The rows of its sections, for a cluster of format 9.
-#[doc(hidden)]
 pub fn section_pages<E>(rows: TenantRows<'_>, send: &mut dyn FnMut(RestorePage) -> Result<(), E>) -> Result<(), E> {
     let [first, last] = [0, 0xff].map(|byte| SectionKey {
         project: u64::from_be_bytes([byte; 8]),

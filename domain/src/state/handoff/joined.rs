@@ -2,7 +2,7 @@
 //! the message that it lies in.
 
 /// What stands between two messages of a block.
-pub const BLOCK_GAP: &str = "\n\n";
+pub(crate) const BLOCK_GAP: &str = "\n\n";
 
 /// Joined messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -16,7 +16,7 @@ use crate::base::statement::Fingerprint;
 use crate::base::time::Millis;
 use crate::state::command::{NewTurn, Remember};
 
-pub use joined::{BLOCK_GAP, Joined};
+pub use joined::Joined;
 pub use windows::{Boundary, LogicalTurn, Windows, windows};
 
 /// Most messages of one hand-off.

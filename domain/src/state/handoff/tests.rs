@@ -1,5 +1,6 @@
 use proptest::prelude::*;
 
+use super::joined::BLOCK_GAP;
 use super::*;
 
 fn role(letter: char) -> Role {

@@ -278,7 +278,7 @@ impl<'a> TenantRows<'a> {
     }
 
     /// Links that end at a memory, by relationship.
-    pub fn links_to(&self, id: MemoryId, limit: usize) -> Vec<Link> {
+    pub(crate) fn links_to(&self, id: MemoryId, limit: usize) -> Vec<Link> {
         let from = self.key(TenantKey::LinkTo(
             id,
             Relationship::RelatesTo,
@@ -423,16 +423,6 @@ impl<'a> TenantRows<'a> {
             }
         };
         self.range(from, to, limit).into_iter().filter_map(item).collect()
-    }
-
-    /// The newest memories by id (ids are made in time order), newest first.
-    pub fn newest_memories(&self, limit: usize) -> Vec<Memory> {
-        let from = self.key(TenantKey::Memory(MemoryId::from_bytes(ID_MIN)));
-        let to = self.key(TenantKey::Memory(MemoryId::from_bytes(ID_MAX)));
-        let rows = self.tables.scan_back(&from, &to, limit);
-        rows.into_iter()
-            .filter_map(|(_, row)| if let Row::Memory(m) = row { Some(*m) } else { None })
-            .collect()
     }
 
     /// Memories newest first, those older than `before`: one page of a walk over all of them.

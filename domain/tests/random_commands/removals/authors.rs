@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use crate::selector::Selector;
 use waggle_domain::base::id::{MemoryId, Principal};
 use waggle_domain::federation::{Action, site_of};
 use waggle_domain::governance::erasure::Step;
 use waggle_domain::graph::memory::{Evidence, Memory};
-use waggle_domain::query::erasure::select::Selector;
 use waggle_domain::query::invariant;
 use waggle_domain::state::clear::ClearTarget;
 use waggle_domain::state::command::{Command, DedupReason, SimilarMemory};

@@ -2,10 +2,10 @@
 
 use std::convert::Infallible;
 
+use crate::selector::Selector;
 use waggle_domain::base::id::Principal;
 use waggle_domain::governance::erasure::Step;
 use waggle_domain::graph::attributes::facts;
-use waggle_domain::query::erasure::select::Selector;
 use waggle_domain::query::tenant_restore::pages;
 use waggle_domain::state::tables::model::Model;
 use waggle_domain::state::tables::typed::TenantRows;

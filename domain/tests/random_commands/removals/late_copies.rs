@@ -1,11 +1,11 @@
 //! Erasures where one site got a memory only after its edit, and so has less of its history than the other.
 
+use crate::selector::Selector;
 use waggle_domain::base::id::{LinkId, Principal};
 use waggle_domain::base::kind::Relationship;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::erasure::Step;
 use waggle_domain::graph::attributes::facts;
-use waggle_domain::query::erasure::select::Selector;
 use waggle_domain::state::command::{Command, StoreLink};
 use waggle_domain::state::tables::{Key, Row, Tables, TenantKey};
 

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use crate::selector::Selector;
 use waggle_domain::apply::restore::{erase_page, erased_names};
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::governance::erasure::Target;
 use waggle_domain::query::erasure::review::earlier_page;
 use waggle_domain::query::erasure::search::{Found, Search};
-use waggle_domain::query::erasure::select::{Cursor, Selector};
+use waggle_domain::query::erasure::select::Cursor;
 use waggle_domain::query::tenant_restore::{Screened, screen_since};
 use waggle_domain::state::recovery::RestorePage;
 use waggle_domain::state::tables::model::Model;

@@ -3,12 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::selector::Selector;
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use waggle_domain::base::id::{EvidenceId, MemoryId, Principal};
 use waggle_domain::governance::erasure::Step;
 use waggle_domain::graph::memory::Memory;
-use waggle_domain::query::erasure::select::Selector;
 use waggle_domain::query::invariant;
 use waggle_domain::state::command::{Canonicalize, Command, SplitAlias};
 use waggle_domain::state::tables::typed::TenantRows;

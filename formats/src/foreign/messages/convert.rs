@@ -28,18 +28,8 @@ pub fn convert_conversations<R: Read + Seek>(
 }
 
 /// Like [`convert_conversations`], but of a coding client's log it keeps only the episodes: each prompt, its final answer, and
-/// the activity between them. A prompt that no person wrote has the role `system`.
+/// the activity between them. A prompt that no person wrote has the role `system`, and the caller may know better than the log.
 pub fn convert_episodes<R: Read + Seek>(
-    input: &mut R,
-    detected: Detected,
-    now: Millis,
-    out: &mut dyn Write,
-) -> Result<(Vec<Conversation>, Skipped), ReadError> {
-    convert_episodes_by(input, detected, now, out, PromptAuthor::Detected)
-}
-
-/// Like [`convert_episodes`], for a caller who may know better than the log who wrote its prompts.
-pub fn convert_episodes_by<R: Read + Seek>(
     input: &mut R,
     detected: Detected,
     now: Millis,

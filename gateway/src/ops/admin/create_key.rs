@@ -1,7 +1,6 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::{ApiKey, KeyScopes};
@@ -99,9 +98,6 @@ impl CreateKey {
         let widens = of_person
             .zip(permissions.as_ref())
             .is_some_and(|(had, given)| !had.includes(given));
-        if permissions.is_some() {
-            cx.require_format_2().await?;
-        }
         let new_person_kind = self.new_owner(cx).await? as u32;
         let info = wire::KeyInfo {
             tenant_id,
@@ -157,9 +153,7 @@ impl CreateKey {
             (None, false, true) => cx.caller.require_operator().map(|()| PersonKind::Restore),
             (Some(_), false, false) => {
                 cx.caller.require_reach("update_person", crate::ops::Reach::Tenant)?;
-                cx.require_format(FormatVersion::FOURTH)
-                    .await
-                    .map(|()| PersonKind::Person)
+                Ok(PersonKind::Person)
             }
             _ => Err(Fault::validation(
                 "person",
@@ -169,19 +163,16 @@ impl CreateKey {
     }
 }
 
-/// From format 8, a rule may name any project, and `.all` also selects the lines without one.
+/// A rule may name any project, and `.all` also selects the lines without one.
 /// A rule for a renamed project also gets the name under which that is stored.
 async fn new_rules(cx: &Context<'_>, tenant: &TenantId, rules: &[String]) -> Result<Permissions, Fault> {
-    let mut given = Permissions::parse_with_projects(rules)
+    let mut given = Permissions::parse(rules)
         .map_err(|why| Fault::validation("permissions", format!("field 'permissions': {why}")))?;
     let sharing = cx.app.sharing.of(cx.app, tenant).await?;
     for stored in given.under_stored_names(sharing.projects.list()) {
         if cx.caller.permissions.as_ref().is_none_or(|own| own.includes(&stored)) {
             given = given.union(&stored);
         }
-    }
-    if given.names_projects() {
-        cx.require_format(FormatVersion::EIGHTH).await?;
     }
     let with_team_lines = given.with_team_lines();
     // An administrator whose own key is older cannot hand on more than it has.
@@ -190,10 +181,7 @@ async fn new_rules(cx: &Context<'_>, tenant: &TenantId, rules: &[String]) -> Res
         .permissions
         .as_ref()
         .is_none_or(|own| own.includes(&with_team_lines));
-    if with_team_lines != given && may_widen && cx.active_format().await? >= FormatVersion::EIGHTH {
-        return Ok(with_team_lines);
-    }
-    Ok(given)
+    Ok(if may_widen { with_team_lines } else { given })
 }
 
 /// What a person's keys allow together; without a valid one, what the latest allowed. `None` if that is everything, or if they
@@ -345,9 +333,7 @@ async fn check_key_count(cx: &Context<'_>, tenant: &str) -> Result<(), Fault> {
         valid_only: true,
         ..Default::default()
     };
-    // Nodes of an earlier version ignore `valid_only`.
-    let is_valid = |key: &wire::KeyInfo| key.revoked_at.is_none() && key.expires_at.is_none_or(|at| at > cx.now.0);
-    let count = list_keys(cx, request, is_valid).await?.len();
+    let count = list_keys(cx, request, |_| true).await?.len();
     if count >= KEYS_PER_TENANT_MAX {
         let what = format!("the tenant has {count} keys; at most {KEYS_PER_TENANT_MAX}; revoke unused keys");
         return Err(Fault::new("limit_exceeded", what));

@@ -2,9 +2,6 @@
 
 use std::time::Duration;
 
-use waggle_domain::base::format::FormatVersion;
-use waggle_domain::state::min_format::upgrade_required;
-
 use super::erase::{ErasureStatus, status};
 use crate::ops::prelude::*;
 
@@ -29,12 +26,6 @@ impl Operation for DeleteTenant {
         if self.confirm.as_deref() != Some(tenant.as_str()) {
             let what = format!("this permanently deletes all keys and data of {tenant}; repeat its id in `confirm`");
             return Err(Fault::new("confirm_required", what).with_field("confirm"));
-        }
-        // A node of an earlier release would take the request for a read of the policy.
-        let active = FormatVersion(cx.send_meta(wire::GetPlacementRequest {}).await?.format);
-        if active < FormatVersion::THIRD {
-            let what = upgrade_required(FormatVersion::THIRD, active).to_string();
-            return Err(Fault::validation("format_version", what));
         }
         let request = wire::PolicyRequest {
             principal: cx.principal(),

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::governance::audit::Chain;
 use waggle_domain::governance::members::{Access, Change, Member, entry_name};
@@ -219,7 +218,6 @@ pub(super) async fn send(
     edits: wire::ProjectEdits,
     dry_run: bool,
 ) -> Result<(wire::PolicyReply, wire::EditedProjects), Fault> {
-    cx.require_format(FormatVersion::FIFTH).await?;
     let request = wire::PolicyRequest {
         principal: cx.principal(),
         tenant: tenant.to_string(),
@@ -231,12 +229,7 @@ pub(super) async fn send(
     cx.app.sharing.forget(Some(tenant));
     cx.app.audit.touch(tenant, Chain::Control);
     let mut reply = reply?;
-    let why =
-        "nothing was changed, because a node is of an earlier release than this gateway; finish upgrading the nodes";
-    let edited = reply
-        .projects
-        .take()
-        .ok_or_else(|| Fault::new("service_unavailable", why))?;
+    let edited = reply.projects.take().ok_or_else(Fault::internal)?;
     Ok((reply, edited))
 }
 
@@ -244,15 +237,6 @@ impl EditProjects {
     pub(super) async fn apply(self, cx: &Context<'_>) -> Result<EditedProjects, Fault> {
         let tenant = target(cx, "").await?;
         let changes = self.changes.0;
-        let has_members = changes
-            .iter()
-            .any(|one| matches!(one.action, Action::Members | Action::Open | Action::Confirm));
-        cx.require_format(if has_members {
-            FormatVersion::EIGHTH
-        } else {
-            FormatVersion::FIFTH
-        })
-        .await?;
         let directory = Directory::read(cx, tenant.as_str()).await?;
         let mut edits = Vec::new();
         let mut of_members = Vec::new();

@@ -1,6 +1,5 @@
 //! The memories without a project that every end user can read, because they were stored before release 0.9.0.
 
-use waggle_domain::base::format::FormatVersion;
 use wire::list_request::Order;
 
 use super::erase::{send_to, target};
@@ -42,7 +41,6 @@ impl Operation for List {
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let tenant = target(cx, "").await?;
-        cx.require_format(FormatVersion::SIXTH).await?;
         let request = wire::ListRequest {
             for_end_users: true,
             order: Order::Newest.into(),
@@ -66,7 +64,6 @@ impl Operation for Withdraw {
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let caller = cx.caller.on_tenant(&target(cx, "").await?);
-        cx.require_format(FormatVersion::SIXTH).await?;
         let call = Call {
             is_for_team: true,
             ..cx.call.clone()

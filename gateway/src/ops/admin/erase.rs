@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::governance::erasure::literal::Literal;
 use wire::erase_request::Selector;
@@ -135,7 +134,7 @@ impl Operation for Erase {
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let tenant = target(cx, &self.tenant_id.0).await?;
         let other_authors = match &self.author {
-            Some(author) if cx.app.auth.people.are_kept() => {
+            Some(author) => {
                 cx.app.auth.people.forget(&tenant, author);
                 let owner = cx
                     .app
@@ -182,8 +181,6 @@ impl Operation for EraseConversation {
     const EFFECT: Effect = Effect::Destructive;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
-        // An earlier node would ignore `own`.
-        cx.require_format(FormatVersion::FIFTH).await?;
         let request = wire::EraseRequest {
             selector: Some(Selector::SessionId(self.session_id.0)),
             project: self.project.0,
@@ -274,16 +271,10 @@ impl Operation for ListToReview {
             review_after: Some(self.after.unwrap_or_default()),
         };
         let reply = send_to(cx, &tenant, request).await?;
-        let earlier = || {
-            Fault::new(
-                "not_found",
-                "the tenant's node is of an earlier release, which has no such list",
-            )
-        };
         Ok(Reply::from(ReviewPage {
             tenant_id: tenant.to_string(),
             review: ids(&reply.review),
-            next: Some(reply.review_next.ok_or_else(earlier)?).filter(|next| !next.is_empty()),
+            next: reply.review_next.filter(|next| !next.is_empty()),
         }))
     }
 }
@@ -312,7 +303,6 @@ pub(crate) async fn target(cx: &Context<'_>, named: &str) -> Result<TenantId, Fa
         let what = "an operator must name the tenant with tenant_id (--tenant-id)";
         return Err(Fault::validation("tenant_id", what));
     }
-    cx.require_format_2().await?;
     let tenant_id = tenant.to_string();
     if cx
         .send_meta(wire::FindTenantRequest { tenant_id })

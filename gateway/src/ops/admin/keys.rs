@@ -1,7 +1,5 @@
 //! Lists and revokes API keys.
 
-use waggle_domain::base::format::FormatVersion;
-
 use crate::oauth::invitations;
 use crate::ops::prelude::*;
 
@@ -104,10 +102,7 @@ impl Operation for ListKeys {
 
 async fn mark_invitations(cx: &Context<'_>, keys: &mut [ListedKey]) -> Result<(), Fault> {
     let is_unused = |ListedKey { key, .. }: &ListedKey| key.revoked_at.is_none() && key.last_used_at.is_none();
-    if cx.app.oauth.get().is_none()
-        || !keys.iter().any(is_unused)
-        || cx.require_format(FormatVersion::FOURTH).await.is_err()
-    {
+    if cx.app.oauth.get().is_none() || !keys.iter().any(is_unused) {
         return Ok(());
     }
     let pending = invitations::pending(cx.app).await?;

@@ -75,7 +75,6 @@ impl Operation for ApplyPolicy {
 }
 
 async fn administer(cx: &Context<'_>, mut request: wire::PolicyRequest) -> Result<Reply<PolicyState>, Fault> {
-    cx.require_format_2().await?;
     request.principal = cx.principal();
     request.tenant = cx.selected_tenant.as_ref().map(ToString::to_string).unwrap_or_default();
     let reply = cx.send_meta_within(TIMEOUT, request).await?;

@@ -130,8 +130,6 @@ impl Operation for ListErasures {
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
-        cx.require_format(waggle_domain::base::format::FormatVersion::FIFTH)
-            .await?;
         let tenant = cx.admin_tenant(&self.id.0)?;
         if let Some(selector) = self.text.map(Selector::Text).or(self.pattern.map(Selector::Pattern)) {
             return Ok(Reply::from(RecordedErasures {

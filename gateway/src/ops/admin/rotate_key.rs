@@ -44,7 +44,6 @@ impl Operation for RotateKey {
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let expires_at = expiry(self.expires_at, self.expires_in_days.map(|days| days.0), cx.now)?;
-        cx.require_format_2().await?;
         let old = find(cx, &self.id).await?;
         if old.revoked_at.is_some() || old.expires_at.is_some_and(|at| at <= cx.now.0) {
             let what = "the key has expired or was revoked; create a new one instead";

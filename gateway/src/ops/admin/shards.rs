@@ -29,7 +29,6 @@ pub(crate) struct GetLoad {}
 /// What a verification found.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Verdict {
     Equal,
     /// A replica is unreadable, or a majority has other rows.
@@ -43,7 +42,6 @@ pub enum Verdict {
 
 output! {
     #[derive(Deserialize)]
-    #[non_exhaustive]
     pub struct Verification {
         #[serde(flatten)]
         comparison: ReplicaComparison,

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use waggle_domain::base::format::FormatVersion;
 use wire::site;
 
 use crate::ops::prelude::*;
@@ -22,7 +21,7 @@ macro_rules! actions {
         impl Operation for $name {
             type Output = Option<site::response::Result>;
             const TITLE: &str = $title;
-            const DESCRIPTION: &str = "Needs format version 2.";
+            const DESCRIPTION: &str = "For an operator. docs/operate/federation.md describes it.";
             const EFFECT: Effect = Effect::$effect;
 
             async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
@@ -53,16 +52,6 @@ actions! {
 }
 
 async fn administer(cx: &Context<'_>, peer: Option<String>, action: site::request::Action) -> Outcome<ListSites> {
-    cx.require_format_2().await?;
-    let has_terms = match &action {
-        site::request::Action::Invite(invite) => invite.share.is_some(),
-        site::request::Action::Accept(accept) => accept.dry_run || accept.agree,
-        _ => false,
-    };
-    if has_terms {
-        // An earlier node would ignore them, and would join in a dry run.
-        cx.require_format(FormatVersion::SEVENTH).await?;
-    }
     let request = site::Request {
         peer: peer.unwrap_or_default(),
         principal: cx.principal(),
@@ -83,7 +72,6 @@ impl Operation for ListTeamSites {
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let tenant = super::erase::target(cx, "").await?;
-        cx.require_format_2().await?;
         let request = site::Request {
             principal: cx.principal(),
             tenant: tenant.to_string(),

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
@@ -86,8 +85,6 @@ async fn describe(cx: &Context<'_>, tenant: &TenantId) -> Result<Team, Fault> {
 }
 
 async fn change(cx: &Context<'_>, tenant: &TenantId, change: Change) -> Result<Team, Fault> {
-    // An earlier node would ignore it.
-    cx.require_format(FormatVersion::FIFTH).await?;
     let request = wire::PolicyRequest {
         principal: cx.principal(),
         tenant: tenant.to_string(),
@@ -180,10 +177,6 @@ impl Operation for SetRepositories {
         }
         if let Some(given) = self.descriptions {
             let lines = checked("descriptions", given, check_description)?;
-            if !lines.is_empty() {
-                // An earlier node would refuse the key.
-                cx.require_format(FormatVersion::SEVENTH).await?;
-            }
             kinds.push(Kind::SetDescriptions(Lines { lines }));
         }
         let edits = wire::ProjectEdits {

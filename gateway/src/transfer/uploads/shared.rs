@@ -30,8 +30,7 @@ impl Uploads {
         // It goes when its caller goes away meanwhile, or no node takes it. Under its full id it stays.
         let _unnamed = self.until_dropped(upload.clone());
         let name = self.file_name(&upload.id, caller);
-        let node = cluster.keep_file(&name, &upload.path).await?;
-        let node = node.map_or(0, |node| node.0);
+        let node = cluster.keep_file(&name, &upload.path).await?.0;
         let mut state = self.state.lock();
         if let Some(mut entry) = state.kept.remove(&upload.id) {
             upload.id = format!("{node}-{}", upload.id);

@@ -41,7 +41,7 @@ export function ClusterPage() {
                 <Empty title="This page needs an operator key">Your key administers its own tenant only.</Empty>
             ) : (
                 <Await value={cluster}>
-                    {({ nodes, shards, format_version }) => (
+                    {({ nodes, shards}) => (
                         <>
                             <section class="stack">
                                 <h2>Conditions</h2>
@@ -57,7 +57,7 @@ export function ClusterPage() {
                             </section>
                             <section class="stack">
                                 <h2>Peers</h2>
-                                {format_version < 2 ? <Empty title="Federation needs data format 2" /> : <Peers />}
+                                <Peers />
                             </section>
                             <section class="stack">
                                 <h2>Shards</h2>

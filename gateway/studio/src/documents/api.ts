@@ -1,5 +1,5 @@
 // A project's sources, their pages, and the changes that Studio makes to them.
-import { ApiError, patiently, request } from "../api/client.ts";
+import { patiently, request } from "../api/client.ts";
 import type { FullMemory, Schemas } from "../api/types.ts";
 import { EVERYWHERE } from "../context/load.ts";
 import { readerOf, readFile } from "./read.ts";
@@ -21,9 +21,7 @@ export async function pagesOf(project: string, source: string, path?: string): P
 export async function namesakeOf(project: string, name: string): Promise<Page | undefined> {
     for (const path of new Set([name.normalize("NFC"), name.normalize("NFD")])) {
         const pages = await patiently(() => pagesOf(project, UPLOADS, path));
-        // A node of an earlier release lists all pages.
-        const found = pages.find((page) => page.path.normalize("NFC") === name.normalize("NFC"));
-        if (found) return found;
+        if (pages[0]) return pages[0];
     }
     return undefined;
 }
@@ -44,15 +42,9 @@ export async function importedNamesakes(project: string, names: string[]): Promi
 
 /** Without a project, these are the pages of all sources that have a name. */
 export async function loadPages(project: string): Promise<{ pages: Page[]; isCut: boolean }> {
-    let sources: Pick<Schemas["Source"], "project" | "source">[];
-    try {
-        const query = { project: project === EVERYWHERE ? "" : project };
-        ({ sources } = await request<Schemas["Sources"]>("GET", "api/sources", { query }));
-    } catch (error) {
-        // Before format 8 there are no sources.
-        if (error instanceof ApiError && error.field === "format_version") return { pages: [], isCut: false };
-        throw error;
-    }
+    const query = { project: project === EVERYWHERE ? "" : project };
+    const listed = await request<Schemas["Sources"]>("GET", "api/sources", { query });
+    let sources: Pick<Schemas["Source"], "project" | "source">[] = listed.sources;
     if (project === EVERYWHERE) sources = sources.filter((source) => !source.project);
     if (project) sources.push({ project, source: "" });
     const pages = [];

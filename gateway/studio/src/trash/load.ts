@@ -1,4 +1,4 @@
-import { ApiError, hasStatus, patiently, request } from "../api/client.ts";
+import { hasStatus, patiently, request } from "../api/client.ts";
 import type { Schemas } from "../api/types.ts";
 import { count } from "../ui/format.ts";
 
@@ -28,14 +28,8 @@ export function rowsOf(items: Item[]): Row[] {
     return [...rows.values()];
 }
 
-async function list(project: string, limit: number, after?: string | null): Promise<Page> {
-    try {
-        return await request<Page>("GET", "api/trash", { query: { project, limit, after } });
-    } catch (error) {
-        // Before format 4 there is no trash.
-        if (error instanceof ApiError && error.field === "format_version") return { items: [], days: 0, next: null };
-        throw error;
-    }
+function list(project: string, limit: number, after?: string | null): Promise<Page> {
+    return request<Page>("GET", "api/trash", { query: { project, limit, after } });
 }
 
 /** How many days a deletion in this project stays in the trash. */

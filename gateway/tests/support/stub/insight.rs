@@ -47,7 +47,7 @@ impl InsightService for Shared {
             id: uuid_bytes(number),
             words: vec!["postgresql".to_owned(), format!("word{number}")],
             memory_count: 30,
-            tags: vec!["observed".to_owned(), "speaker:user".to_owned(), "db".to_owned()],
+            tags: vec!["db".to_owned()],
             memories: (0..20)
                 .map(|n| TopicMemory {
                     id: uuid_bytes(number * 100 + n),

@@ -4,6 +4,9 @@ use std::sync::atomic::Ordering;
 
 use tonic::{Request, Response, Status};
 use waggle_domain::cluster::meta::Slot;
+use waggle_domain::governance::members::Entries;
+use waggle_domain::governance::projects::Projects;
+use waggle_domain::governance::repositories::Repositories;
 use waggle_proto::wire::meta_service_server::MetaService;
 use waggle_proto::wire::{NoteAddressesReply, NoteAddressesRequest, *};
 
@@ -19,6 +22,7 @@ impl MetaService for Shared {
         self.0.placements_read.fetch_add(1, Ordering::Relaxed);
         Ok(Response::new(Placement {
             cluster_id: vec![1; 16],
+            format: waggle_config::format::supported().highest.0,
             version: 1,
             slots: vec![1; usize::from(Slot::COUNT)],
             shards: vec![ShardReplicas {
@@ -88,10 +92,6 @@ impl MetaService for Shared {
     }
 
     async fn transfer_leader(&self, _: Request<TransferLeaderRequest>) -> Answer<TransferLeaderReply> {
-        Err(Status::unimplemented("not of this stub"))
-    }
-
-    async fn shard_digest(&self, _: Request<ShardDigestRequest>) -> Answer<ShardDigestReply> {
         Err(Status::unimplemented("not of this stub"))
     }
 
@@ -183,7 +183,15 @@ impl MetaService for Shared {
     }
 
     async fn people(&self, _: Request<PeopleRequest>) -> Answer<PeopleReply> {
-        Ok(Response::new(PeopleReply::default()))
+        let everything = Repositories::new(vec!["*".to_owned()], Vec::new());
+        let sharing = Sharing {
+            project_settings: Some(EditedProjects::pack(&Projects::new(&everything, Entries::default()))),
+            ..Sharing::default()
+        };
+        Ok(Response::new(PeopleReply {
+            sharing: Some(sharing),
+            ..PeopleReply::default()
+        }))
     }
 
     async fn note_addresses(&self, _: Request<NoteAddressesRequest>) -> Answer<NoteAddressesReply> {

@@ -20,18 +20,14 @@ impl Writer<'_, '_> {
         presence: Presence,
     ) -> (SectionKey, SectionRow) {
         let key = SectionKey::new(&self.import.project, place.source, place.page, id);
-        let mut row = SectionRow {
+        let row = SectionRow {
             place,
             is_named: self.import.source.is_named(),
             presence,
-            digests: Vec::new(),
-            reader: 0,
+            digests: digests.to_vec(),
+            reader: self.page.reader_digest().unwrap_or(0),
             lost_units: 0,
         };
-        if self.import.has_format_9() {
-            row.digests = digests.to_vec();
-            row.reader = self.page.reader_digest().unwrap_or(0);
-        }
         (key, row)
     }
 
@@ -93,20 +89,16 @@ impl Writer<'_, '_> {
 
     fn carry_row(&mut self, stored: &StoredSection, old: &SectionRow, presence: Presence) {
         let source = self.import.source;
-        let mut place = SectionLocation {
+        let place = SectionLocation {
             source: source.digest(),
             page: source.page_of(&self.page.file),
+            heading: self.heading_now(stored).unwrap_or(old.place.heading),
             ..old.place.clone()
         };
-        if self.import.has_format_9() {
-            place.heading = self.heading_now(stored).unwrap_or(place.heading);
-        }
         let (key, mut row) = self.row(stored.id, place, &old.digests, presence);
-        if self.import.has_format_9() {
-            // Text that comes later does not take the place of these.
-            for (index, digest) in stored.digests.iter().take(SectionLocation::UNITS_MAX).enumerate() {
-                row.lost_units |= u64::from(!self.matching.has_alike(*digest)) << index;
-            }
+        // Text that comes later does not take the place of these.
+        for (index, digest) in stored.digests.iter().take(SectionLocation::UNITS_MAX).enumerate() {
+            row.lost_units |= u64::from(!self.matching.has_alike(*digest)) << index;
         }
         self.replace_row(stored, (key, row));
     }
@@ -134,9 +126,6 @@ impl Writer<'_, '_> {
     /// Gives rows to the erased sentences that have come from other pages. Only a release ends an earlier one for good.
     /// `positions` are those of the slots.
     pub(super) fn renew_held_rows(&mut self, positions: &[u64]) {
-        if !self.import.has_format_9() {
-            return;
-        }
         let matching = self.matching;
         let units = matching.units;
         let mut wanted = Vec::new();

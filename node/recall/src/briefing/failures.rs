@@ -21,7 +21,6 @@ const SHOWN_MAX: usize = 8;
 
 /// An error that several conversations have met.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct RecurringFailure {
     /// A hash of the error without its numbers, IDs and directories.
     pub id: String,

@@ -32,14 +32,11 @@ use summary::Class;
 
 pub use changes::{recently_retired, stored_since};
 pub use failures::{RecurringFailure, recurring_failures};
-#[doc(hidden)]
 pub use messages::{newest_messages, quotable_messages};
-#[doc(hidden)]
-pub use nearest::nearest_in_open_projects;
-pub use nearest::{Nearest, nearest_lines, nearest_retired, nearest_to};
-pub use page::{Page, page, page_in};
+pub use nearest::{Nearest, nearest_retired, nearest_to};
+pub use page::{Page, page};
 pub(crate) use people::is_others_taste;
-pub use profile::{ProfileLine, profile, profile_within};
+pub use profile::{ProfileLine, profile};
 pub use quotes::{Quote, quotable};
 pub(crate) use relevance::is_worth_telling;
 pub use relevance::{is_suggestion, whole_sentence};
@@ -90,7 +87,6 @@ pub enum Subject {
 
 /// A briefing that fills a budget.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Composed {
     /// The first lines of each section, and as many further ones as the budget can show.
     pub briefing: Briefing,
@@ -132,12 +128,7 @@ fn has_wider_copy(source: Source<'_>, candidate: &Candidate) -> bool {
 }
 
 /// `quotes` are those of [`quotable`] with their vectors.
-pub fn compose(source: Source<'_>, request: &Request, quotes: &[(Quote, Vector)]) -> Briefing {
-    compose_within(source, request, quotes, Budget::default()).briefing
-}
-
-/// As [`compose`], for another budget than the default.
-pub fn compose_within(source: Source<'_>, request: &Request, quotes: &[(Quote, Vector)], budget: Budget) -> Composed {
+pub fn compose(source: Source<'_>, request: &Request, quotes: &[(Quote, Vector)], budget: Budget) -> Composed {
     let by_query = !request.query.trim().is_empty();
     let mut question = request.clone();
     question.limit = if by_query { request.limit } else { 0 };

@@ -32,7 +32,6 @@ const NO_VECTOR: f32 = -2.0;
 
 /// What a write is shown.
 #[derive(Default)]
-#[non_exhaustive]
 pub struct Nearest {
     /// Up to five current memories, and then a retired rule if it is as near.
     pub memories: Vec<Memory>,
@@ -49,31 +48,22 @@ struct Probe<'a> {
 }
 
 /// The memories of its project and of the whole team that are nearest to one that was just written.
+///
+/// With `with_open_projects`, the other open projects in the index count too, if the memory is in an open one.
+/// Marketing may store a new price whose old one is a note of Sales. The writer of a private note is shown no such line, because
+/// replacing that would publish their text.
 pub fn nearest_to(
     source: Source<'_>,
     request: &Request,
     written: &Memory,
     vector: Option<&Vector>,
     except: &[MemoryId],
-) -> Nearest {
-    nearest(source, request, &Probe::of(written, vector), except, Vec::new())
-}
-
-/// As [`nearest_to`], with the nearest lines of the other open projects in the index, if the memory is in an open project too.
-/// Marketing may store a new price whose old one is a note of Sales. The writer of a private note is shown no such line, because
-/// replacing that would publish their text.
-#[doc(hidden)]
-pub fn nearest_in_open_projects(
-    source: Source<'_>,
-    request: &Request,
-    written: &Memory,
-    vector: Option<&Vector>,
-    except: &[MemoryId],
+    with_open_projects: bool,
 ) -> Nearest {
     let settings = source.rows.project_settings();
     let own = request.scope.project_key();
     let mut others = Vec::new();
-    if is_open(&settings, &own) {
+    if with_open_projects && is_open(&settings, &own) {
         let keys = source.index.read().project_keys();
         others.extend(keys.into_iter().filter(|key| *key != own && is_open(&settings, key)));
     }
@@ -107,23 +97,6 @@ impl<'a> Probe<'a> {
             _ => !self.is_rule || summary.weight > 0,
         }
     }
-}
-
-/// The five current lines that are nearest to `vector`, however far, and then a retired rule if it is as near. Without a vector
-/// they are the first five of the page's ranking.
-pub fn nearest_lines(
-    source: Source<'_>,
-    request: &Request,
-    vector: Option<&Vector>,
-    except: &[MemoryId],
-) -> Vec<Memory> {
-    let probe = Probe {
-        text: "",
-        vectors: Vec::from_iter(vector),
-        is_rule: true,
-        floor: NO_VECTOR,
-    };
-    nearest(source, request, &probe, except, Vec::new()).memories
 }
 
 /// The five retired rules of the project or the whole team that are nearest to any of `vectors`.

@@ -39,7 +39,6 @@ const OTHERS_MAX: usize = 200;
 
 /// The page of a project.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Page {
     /// Most important first.
     pub lines: Vec<Memory>,
@@ -72,13 +71,9 @@ impl Page {
         links
     }
 
-    /// The sentences that were typed in coding conversations and wait for a confirmation, newest first.
-    pub fn suggestions(&self, source: Source<'_>, request: &Request) -> Vec<Memory> {
-        self.suggestions_and_more(source, request).0
-    }
-
-    /// The same, and whether there are older ones.
-    pub fn suggestions_and_more(&self, source: Source<'_>, request: &Request) -> (Vec<Memory>, bool) {
+    /// The sentences that were typed in coding conversations and wait for a confirmation, newest first, and whether there are
+    /// older ones.
+    pub fn suggestions(&self, source: Source<'_>, request: &Request) -> (Vec<Memory>, bool) {
         let lines = self.lines.iter().chain(&self.others);
         let mut known: BTreeSet<String> = lines.map(|line| words(&line.content)).collect();
         let all = candidates(source, request, &|summary| {
@@ -251,15 +246,10 @@ fn distance(patterns: &[String], folder: &str) -> Distance {
     patterns.iter().map(of_pattern).min().unwrap_or(Distance::Here)
 }
 
-/// The page of an agent at the root of the repository.
-pub fn page(source: Source<'_>, request: &Request) -> Page {
-    page_in(source, request, "", true)
-}
-
 /// The page of an agent that works in `folder`. The reader's preferences and pinned lines get a share each. Then come rules and
 /// traps, rules for the folders below, the project's other lines, the rules for other folders, and last the organisation's facts.
 /// [`Page::others`] is empty unless `with_others` is set.
-pub fn page_in(source: Source<'_>, request: &Request, folder: &str, with_others: bool) -> Page {
+pub fn page(source: Source<'_>, request: &Request, folder: &str, with_others: bool) -> Page {
     let all = candidates(source, request, &|summary| summary.weight > 0);
     let preferences = own_preferences(source, request);
     lay_out(source, request, ranked(&all, &rank), &preferences, folder, with_others)

@@ -68,12 +68,9 @@ impl ProfileLine {
 
 /// What was stored or curated, and the user's own statements that no curator has read, most important first. Up to a third of
 /// any beginning of the list is about health and safety. In both parts, what was stored precedes what was said.
-pub fn profile(source: Source<'_>, request: &Request) -> Vec<ProfileLine> {
-    profile_within(source, request, 0).0
-}
-
-/// As [`profile`], with enough lines to fill a budget. Also returns how many further ones there may be.
-pub fn profile_within(source: Source<'_>, request: &Request, budget_bytes: usize) -> (Vec<ProfileLine>, usize) {
+///
+/// It has enough lines to fill the budget. Also returns how many further ones there may be.
+pub fn profile(source: Source<'_>, request: &Request, budget_bytes: usize) -> (Vec<ProfileLine>, usize) {
     let lines_max = LINES_MIN.max(budget_bytes / LINE_OVERHEAD_BYTES);
     let mut listing = request.clone();
     (listing.strict_scope, listing.reader) = (true, None);

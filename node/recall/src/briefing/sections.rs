@@ -54,7 +54,6 @@ const TITLES: [&str; 9] = [
 
 /// What a caller can show.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Budget {
     /// For the lines of one page.
     pub bytes: usize,
@@ -77,7 +76,6 @@ impl Default for Budget {
 
 /// What makes a line wait for others when not all fit.
 #[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
 pub struct Precedence {
     /// It follows the first lines of all sections.
     pub is_further: bool,

@@ -9,8 +9,7 @@ use waggle_domain::base::id::Item;
 use waggle_domain::state::tables::typed::TenantRows;
 
 use super::entries::{Entries, Entry, MISSED_MIN};
-use super::scan::Paged;
-use super::{Handle, Home, IndexCache, Scan, Source};
+use super::{Handle, Home, IndexCache, Scan};
 use crate::index::TenantIndex;
 
 /// A smaller tenant has one index, which loads in about half a second.
@@ -56,12 +55,7 @@ impl Part {
 }
 
 impl IndexCache {
-    /// As [`Self::load`], from a source that has only this part.
-    pub fn load_part<S: Source>(&self, home: &Home, part: &Part, source: &S) -> Result<Handle, S::Error> {
-        self.load_with(&(home.clone(), part.clone()), &Paged(source), TenantIndex::new)
-    }
-
-    /// As [`Self::load_part`], within the budget.
+    /// As [`Self::load`], from a source that has only this part, and within the budget.
     pub fn scan_part<S: Scan>(&self, home: &Home, part: &Part, source: &S) -> Result<Handle, S::Error> {
         self.load_with(&(home.clone(), part.clone()), source, TenantIndex::new)
     }
@@ -77,7 +71,6 @@ impl IndexCache {
     }
 
     /// The parts of a tenant whose indexes are loaded.
-    #[doc(hidden)]
     pub fn loaded_parts(&self, home: &Home) -> Vec<Part> {
         let entries = self.entries.lock();
         let mut parts = Vec::new();

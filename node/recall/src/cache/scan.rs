@@ -21,17 +21,13 @@ pub trait Scan {
         None
     }
 
-    /// Passes pages of documents to `add`, which returns whether there is room for more. Returns whether it passed all.
-    fn scan(&self, tenant: &TenantId, add: &(dyn Fn(&[Document]) -> bool + Sync)) -> Result<bool, Self::Error>;
-
-    /// As [`Self::scan`], with the summaries of each page. The cache calls this one.
-    fn scan_summarized(
+    /// Passes pages of documents with their summaries to `add`, which returns whether there is room for more. Returns whether it
+    /// passed all.
+    fn scan(
         &self,
         tenant: &TenantId,
         add: &(dyn Fn(&[Document], Summaries) -> bool + Sync),
-    ) -> Result<bool, Self::Error> {
-        self.scan(tenant, &|page| add(page, Summaries::default()))
-    }
+    ) -> Result<bool, Self::Error>;
 
     /// As [`Source::document`].
     fn document(&self, tenant: &TenantId, item: Item) -> Result<Option<Document>, Self::Error>;
@@ -49,15 +45,7 @@ impl<S: Source> Scan for Paged<'_, S> {
     type Error = S::Error;
     const CAN_BE_CUT: bool = false;
 
-    fn scan(&self, tenant: &TenantId, add: &(dyn Fn(&[Document]) -> bool + Sync)) -> Result<bool, S::Error> {
-        self.scan_summarized(tenant, &|page, _| add(page))
-    }
-
-    fn scan_summarized(
-        &self,
-        tenant: &TenantId,
-        add: &(dyn Fn(&[Document], Summaries) -> bool + Sync),
-    ) -> Result<bool, S::Error> {
+    fn scan(&self, tenant: &TenantId, add: &(dyn Fn(&[Document], Summaries) -> bool + Sync)) -> Result<bool, S::Error> {
         let mut last: Option<Document> = None;
         loop {
             let page = self.0.page(tenant, last.as_ref(), PAGE)?;

@@ -54,7 +54,6 @@ impl Divided {
 
 impl Encoder {
     /// The first embedding is exactly that of [`Self::embed`], and counts the tokens of all passes.
-    #[doc(hidden)]
     pub fn embed_divided(&self, divided: &Divided) -> Vec<Embedding> {
         let Some(first) = divided.passages.first() else {
             return vec![self.embed(&divided.text)];

@@ -26,7 +26,6 @@ use tokenizer::{Tokenizer, Tokens};
 use weights::Packed;
 
 pub use cross::{CrossEncoder, CrossEncoderError};
-#[doc(hidden)]
 pub use divided::Divided;
 pub use kernel::{Kernel, KernelChoice, UnknownKernel};
 pub use pool::{EncoderPool, PoolStopped, Priority, QueueFull, Receiver};
@@ -194,12 +193,7 @@ impl Encoder {
 
 /// Eight bytes of the hash: enough that no two models of one cluster meet, short enough to read.
 fn model_id(name: &str, checksum: &[u8; 32]) -> String {
-    use std::fmt::Write as _;
-    let mut id = format!("{name}/i8-{}/", weights::FORMAT_VERSION);
-    for byte in &checksum[..8] {
-        let _ = write!(id, "{byte:02x}");
-    }
-    id
+    format!("{name}/i8-{}/{}", weights::FORMAT_VERSION, hex::encode(&checksum[..8]))
 }
 
 #[cfg(test)]

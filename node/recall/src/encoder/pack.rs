@@ -238,12 +238,7 @@ fn read_if_present(directory: &Path, file: &str) -> Result<Option<Vec<u8>>, Pack
 }
 
 fn sha256(bytes: &[u8]) -> String {
-    use std::fmt::Write as _;
-    let mut text = String::new();
-    for byte in super::weights::sha256(bytes) {
-        let _ = write!(text, "{byte:02x}");
-    }
-    text
+    hex::encode(super::weights::sha256(bytes))
 }
 
 #[cfg(test)]

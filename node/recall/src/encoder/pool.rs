@@ -63,7 +63,8 @@ impl Receiver {
     ///
     /// # Panics
     /// When called from an async task.
-    pub fn wait_blocking(self) -> Result<Vec<Embedding>, PoolStopped> {
+    #[cfg(test)]
+    pub(crate) fn wait_blocking(self) -> Result<Vec<Embedding>, PoolStopped> {
         self.0.blocking_recv().map_err(|_| PoolStopped)
     }
 }
@@ -142,19 +143,9 @@ impl EncoderPool {
         }))
     }
 
-    /// Takes all texts or none. After [`shutdown`](Self::shutdown) the receiver gives [`PoolStopped`].
-    pub fn submit(&self, priority: Priority, texts: Vec<String>) -> Result<Receiver, QueueFull> {
-        self.submit_for(&Flow::default(), priority, texts)
-    }
-
-    /// As [`submit`](Self::submit), in the turns of one key. A key that fills half of the queue gets no more room.
-    pub fn submit_for(&self, flow: &Flow, priority: Priority, texts: Vec<String>) -> Result<Receiver, QueueFull> {
-        self.submit_divided(flow, priority, texts.into_iter().map(Divided::from).collect())
-    }
-
-    /// As [`submit_for`](Self::submit_for). The embeddings of a text's passages follow its own.
-    #[doc(hidden)]
-    pub fn submit_divided(&self, flow: &Flow, priority: Priority, texts: Vec<Divided>) -> Result<Receiver, QueueFull> {
+    /// Takes all texts or none, in the turns of one key. A key that fills half of the queue gets no more room. The embeddings of a
+    /// text's passages follow its own. After [`shutdown`](Self::shutdown) the receiver gives [`PoolStopped`].
+    pub fn submit(&self, flow: &Flow, priority: Priority, texts: Vec<Divided>) -> Result<Receiver, QueueFull> {
         let (answer, receiver) = oneshot::channel();
         let receiver = Receiver(receiver);
         if texts.is_empty() {
@@ -204,14 +195,9 @@ impl EncoderPool {
         Ok(receiver)
     }
 
-    /// How long a write of `extra_tokens` would take from now, by the speed measured here lately.
-    pub fn estimated_wait(&self, extra_tokens: usize) -> Duration {
-        let tokens = self.0.shared.queue.lock().tokens + extra_tokens;
-        self.time_of(tokens)
-    }
-
-    /// The same for one key, which does not wait for all that others have queued.
-    pub fn estimated_wait_for(&self, flow: &Flow, extra_tokens: usize) -> Duration {
+    /// How long a write of `extra_tokens` would take from now, by the speed measured here lately. A key does not wait for all that
+    /// others have queued.
+    pub fn estimated_wait(&self, flow: &Flow, extra_tokens: usize) -> Duration {
         let queue = self.0.shared.queue.lock();
         let queued: usize = queue.awaited.items_of(flow).map(|text| text.tokens).sum();
         let in_turns = (queued + extra_tokens) * queue.awaited.turns_per_item(flow);
@@ -229,7 +215,6 @@ impl EncoderPool {
     }
 
     /// The same for a text whose passages may take further passes.
-    #[doc(hidden)]
     pub fn estimated_tokens_of(&self, text: &Divided) -> usize {
         estimated_tokens(&text.text, text.rows() * self.0.shared.encoder.tokens_max())
     }

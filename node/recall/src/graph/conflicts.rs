@@ -26,7 +26,7 @@ pub fn conflicts_at(rows: TenantRows<'_>, memory: &Memory, with_resolved: bool) 
 }
 
 /// The conflicts that were open as far as was known by a moment: what was settled later still was.
-pub fn conflicts_known_by(rows: TenantRows<'_>, memory: &Memory, by: Millis) -> Vec<Link> {
+pub(crate) fn conflicts_known_by(rows: TenantRows<'_>, memory: &Memory, by: Millis) -> Vec<Link> {
     let mut conflicts = conflicts_at(rows, memory, true);
     conflicts.retain(|link| link.created_at <= by);
     for link in &mut conflicts {

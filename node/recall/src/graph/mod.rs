@@ -5,7 +5,8 @@ mod names;
 mod scope;
 mod walk;
 
-pub use conflicts::{conflicts_at, conflicts_known_by};
+pub use conflicts::conflicts_at;
+pub(crate) use conflicts::conflicts_known_by;
 pub use names::similar_names;
 pub use scope::Wanted;
 pub use walk::{Projects, Reached, Walk};

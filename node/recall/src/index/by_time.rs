@@ -11,19 +11,9 @@ use super::{TenantIndex, each_bit};
 const ID_BITS: u32 = 80;
 
 impl TenantIndex {
-    /// The first `limit` memories that pass `filter` after the position `after`, each with its own position.
+    /// The first `limit` memories that pass `filter` after the position `after`, each with its own position. Without `authors`,
+    /// those of all authors count.
     pub fn by_time(
-        &self,
-        within: (&Filter, Option<&Permissions>),
-        newest_first: bool,
-        after: Option<u128>,
-        limit: usize,
-    ) -> Vec<(u128, MemoryId)> {
-        self.by_time_of(&[], within, newest_first, after, limit)
-    }
-
-    /// As [`Self::by_time`], for the memories of these authors, or of all if there is none.
-    pub fn by_time_of(
         &self,
         authors: &[String],
         (filter, permissions): (&Filter, Option<&Permissions>),

@@ -1,9 +1,8 @@
 //! Conditions on metadata, such as `{"OR": [{"priority": {"gte": 3}}, {"status": {"in": ["open"]}}]}`.
-//!
-//! [`Filter`](super::Filter) cannot gain a field, so they travel among its tags, in one that no user can write.
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use serde_json::{Map, Value};
 use waggle_domain::graph::attributes::extension;
@@ -11,19 +10,12 @@ use waggle_domain::graph::memory::Memory;
 
 use super::metadata::{self, Ordered, metadata_tags};
 
-const PREFIX: &str = "\0conditions:";
 const BYTES_MAX: usize = 16 * 1024;
 /// Of `AND`, `OR` and `NOT` within each other.
 const DEPTH_MAX: usize = 8;
 const COMPARISONS_MAX: usize = 64;
 const GROUPS: [&str; 3] = ["AND", "OR", "NOT"];
 const OPERATORS: [&str; 8] = ["eq", "ne", "in", "nin", "gt", "gte", "lt", "lte"];
-
-/// The tag that stands for conditions in a filter. The error says what is wrong with them.
-pub fn conditions_tag(json: &str) -> Result<String, String> {
-    Condition::parse(json)?;
-    Ok(format!("{PREFIX}{json}"))
-}
 
 /// The tags of those members of an equality filter that look like conditions.
 pub fn tags_like_conditions(metadata: &str) -> Vec<String> {
@@ -37,44 +29,36 @@ fn has_operator(value: &Value) -> bool {
     names.any(|name| OPERATORS.contains(&name.trim_start_matches('$')))
 }
 
-/// The tags of a filter, for memories that are read without the index.
+/// The tags and the condition of a filter, for memories that are read without the index.
 #[derive(Debug)]
 pub struct TagFilter {
-    pub(super) tags: Vec<String>,
-    pub(super) conditions: Vec<Condition>,
+    tags: Vec<String>,
+    condition: Option<Arc<Condition>>,
 }
 
 impl TagFilter {
-    /// Takes the tags of a [`Filter`](super::Filter).
-    pub fn new(wanted: &[String]) -> Self {
-        let mut tags = Vec::new();
-        let mut conditions = Vec::new();
-        for tag in wanted {
-            match tag.strip_prefix(PREFIX).map(Condition::parse) {
-                Some(Ok(condition)) => conditions.push(condition),
-                _ => tags.push(tag.to_lowercase()),
-            }
-        }
-        Self { tags, conditions }
+    pub fn new(tags: &[String], condition: Option<Arc<Condition>>) -> Self {
+        let tags = tags.iter().map(|tag| tag.to_lowercase()).collect();
+        Self { tags, condition }
     }
 
-    /// Whether a memory has all the tags and meets the conditions.
+    /// Whether a memory has all the tags and meets the condition.
     pub fn passes(&self, memory: &Memory) -> bool {
-        if self.tags.is_empty() && self.conditions.is_empty() {
+        if self.tags.is_empty() && self.condition.is_none() {
             return true;
         }
         let mut own = metadata_tags(&memory.metadata);
         own.extend(extension::visible(&memory.tags).iter().map(|tag| tag.to_lowercase()));
         self.tags.iter().all(|tag| own.contains(tag))
             && self
-                .conditions
-                .iter()
-                .all(|condition| condition.holds(&own.iter().map(String::as_str)))
+                .condition
+                .as_ref()
+                .is_none_or(|condition| condition.holds(&own.iter().map(String::as_str)))
     }
 }
 
 #[derive(Debug)]
-pub(super) enum Condition {
+pub enum Condition {
     All(Vec<Self>),
     Any(Vec<Self>),
     Not(Box<Self>),
@@ -107,7 +91,8 @@ impl Condition {
         }
     }
 
-    fn parse(json: &str) -> Result<Self, String> {
+    /// The error says what is wrong with it.
+    pub fn parse(json: &str) -> Result<Self, String> {
         if json.len() > BYTES_MAX {
             return Err(format!("has {} bytes; the limit is {BYTES_MAX}", json.len()));
         }
@@ -240,7 +225,7 @@ mod tests {
     #[test]
     fn an_error_names_its_cause() {
         let nested = |depth| (0..depth).fold(json!({"a": 1}), |inner, _| json!({"OR": [inner]}));
-        assert!(conditions_tag(&nested(DEPTH_MAX).to_string()).is_ok());
+        assert!(Condition::parse(&nested(DEPTH_MAX).to_string()).is_ok());
         for (given, cause) in [
             (nested(DEPTH_MAX + 1), "deeper than 8"),
             (json!({"OR": vec![json!({"a": 1}); 65]}), "65 comparisons"),
@@ -250,7 +235,7 @@ mod tests {
             (json!({"or": [{"a": 1}]}), "has a list"),
         ] {
             assert!(
-                conditions_tag(&given.to_string()).unwrap_err().contains(cause),
+                Condition::parse(&given.to_string()).unwrap_err().contains(cause),
                 "{given}"
             );
         }

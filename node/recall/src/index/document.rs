@@ -7,7 +7,6 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::{facts, tags};
 use waggle_domain::graph::memory::{Memory, Vector};
 use waggle_domain::graph::transcript::Turn;
-use waggle_domain::state::tables::typed::TenantRows;
 
 /// Starts the last tag of a memory's document. A stored attribute has the form `\0key=value`, so it never starts like this.
 const AUTHOR: &str = "\0author:";
@@ -130,12 +129,6 @@ impl Document {
             vector: None,
             awaits_vector: false,
         }
-    }
-
-    /// Changes nothing, and is kept for released programs. [`super::TenantIndex::add_summaries`] spares briefings their reads.
-    #[must_use]
-    pub fn classified(self, _rows: TenantRows<'_>, _memory: &Memory) -> Self {
-        self
     }
 
     /// The time that a period is compared with.

@@ -52,7 +52,7 @@ impl TenantIndex {
     }
 
     /// Whether it was made by [`Self::without_vectors`].
-    pub fn is_external(&self) -> bool {
+    pub(crate) fn is_external(&self) -> bool {
         self.external
     }
 
@@ -271,7 +271,11 @@ mod tests {
                 vector_of: &vector_of,
                 candidates: candidates.as_ref(),
             };
-            let hits = index.search_external(&query, None, external).hits;
+            let focus = crate::index::Focus {
+                external: Some(external),
+                ..Default::default()
+            };
+            let hits = index.search(&query, focus).hits;
             let matches = hits.iter().filter(|hit| hit.cosine.is_some_and(|cosine| cosine > 0.0));
             let found: Vec<Item> = matches.map(|hit| hit.item).collect();
             assert_eq!(found, expected.into_iter().map(item).collect::<Vec<_>>(), "{case}");

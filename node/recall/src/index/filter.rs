@@ -8,7 +8,7 @@ use waggle_domain::governance::permissions::{Permissions, Right};
 use waggle_domain::graph::attributes::tags::of_caller;
 
 use super::columns::{Columns, NEVER};
-use super::conditions::{Condition, TagFilter};
+use super::conditions::Condition;
 use super::query::{Filter, Items, StateFilter};
 use super::{Names, TenantIndex, each_bit};
 
@@ -29,7 +29,7 @@ pub(super) struct Compiled {
     /// Bits by number of the kind.
     kinds: Option<u16>,
     tags: Vec<TagForms>,
-    conditions: Vec<Condition>,
+    condition: Option<Arc<Condition>>,
     /// By number. Empty without conditions.
     tag_names: Vec<Arc<str>>,
     state: StateFilter,
@@ -59,7 +59,7 @@ impl Compiled {
                     .strip_prefix(root)
                     .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
         };
-        let TagFilter { tags, conditions } = TagFilter::new(&filter.tags);
+        let tags = Vec::from_iter(filter.tags.iter().map(|tag| tag.to_lowercase()));
         Self {
             namespaces: filter.namespaces.as_ref().map(|roots| {
                 names
@@ -83,12 +83,12 @@ impl Compiled {
                     .fold(0, |bits, kind: &Kind| bits | 1 << kind.number())
             }),
             tags: tags.iter().map(|tag| tag_forms(tag, names)).collect(),
-            tag_names: if conditions.is_empty() {
+            tag_names: if filter.condition.is_none() {
                 Vec::new()
             } else {
                 names.tags.shared()
             },
-            conditions,
+            condition: filter.condition.clone(),
             state: filter.state,
             known_at: filter.known_at.map_or(NEVER, |at| at.0),
             period: filter.period.map(|(from, to)| (from.0, to.0)),
@@ -200,12 +200,13 @@ impl Compiled {
         };
         item && self.kinds.is_none_or(|bits| bits >> columns.kind[slot] & 1 == 1)
             && (self.tags.is_empty() || has_tags(columns.tags(slot), &self.tags))
-            && (self.conditions.is_empty() || self.meets_conditions(columns, slot))
+            && self.meets_condition(columns, slot)
     }
 
-    fn meets_conditions(&self, columns: &Columns, slot: usize) -> bool {
+    fn meets_condition(&self, columns: &Columns, slot: usize) -> bool {
+        let Some(condition) = &self.condition else { return true };
         let tags = columns.tags(slot).iter().map(|tag| &*self.tag_names[*tag as usize]);
-        !columns.is_turn(slot) && self.conditions.iter().all(|condition| condition.holds(&tags))
+        !columns.is_turn(slot) && condition.holds(&tags)
     }
 
     fn state(&self, columns: &Columns, slot: usize) -> Verdict {
@@ -285,7 +286,7 @@ impl Compiled {
             keep(bits, |slot| self.recorded(columns, slot));
         }
         keep_items(index, self.items, bits);
-        if self.kinds.is_some() || !self.tags.is_empty() || !self.conditions.is_empty() {
+        if self.kinds.is_some() || !self.tags.is_empty() || self.condition.is_some() {
             keep(bits, |slot| self.of_type(columns, slot));
         }
         // Where nothing ever ended and everything has begun, which is most of the time, nobody need be asked.

@@ -45,7 +45,7 @@ fn hash(text: &str) -> u64 {
 
 /// A value that can be in a range.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Ordered {
+pub enum Ordered {
     /// IDs have more digits than a float keeps.
     Integer(i128),
     Float(f64),

@@ -52,11 +52,11 @@ use crate::vectors::{NO_ROW, Vectors};
 use chains::{Chains, NO_CHAIN};
 use columns::{Also, Columns, Lists, NEVER, Row, flag};
 use names::{Names, Speakers};
-pub(crate) use search::Focus;
+pub use search::Focus;
 use segments::Segments;
 use terms::Words;
 
-pub use conditions::{TagFilter, conditions_tag, tags_like_conditions};
+pub use conditions::{Condition, TagFilter, tags_like_conditions};
 pub use document::Document;
 pub(crate) use encoding::{Body, Rows};
 pub use external::{Candidates, External};
@@ -69,7 +69,7 @@ pub(crate) use turns::IndexedTurn;
 
 /// Number of what the index does to a text. A change of the analysis or of what is indexed is a new version, and indexes
 /// saved under another one are built again.
-pub const INDEX_VERSION: u32 = 6;
+pub(crate) const INDEX_VERSION: u32 = 6;
 
 /// Everything that recall knows of one tenant.
 pub struct TenantIndex {

@@ -1,5 +1,8 @@
 //! What is asked of the index, and what it answers.
 
+use std::sync::Arc;
+
+use super::Condition;
 use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::time::Millis;
@@ -74,7 +77,7 @@ pub enum StateFilter {
 }
 
 /// What may be found. Everything is decided while scanning, before the best are chosen.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct Filter {
     /// Memories, turns, both.
     pub items: Items,
@@ -92,6 +95,8 @@ pub struct Filter {
     pub kinds: Vec<Kind>,
     /// All of these tags, in any letter case; empty for all. Leaves turns out, too.
     pub tags: Vec<String>,
+    /// On the metadata. Leaves turns out, too.
+    pub condition: Option<Arc<Condition>>,
     /// World clock.
     pub state: StateFilter,
     /// Record clock: recorded by then.
@@ -101,6 +106,10 @@ pub struct Filter {
 }
 
 impl Filter {
+    /// Whether it asks for something that only memories have.
+    pub(crate) fn leaves_out_turns(&self) -> bool {
+        !self.kinds.is_empty() || !self.tags.is_empty() || self.condition.is_some()
+    }
     /// Everything that holds at `now`.
     pub fn current(now: Millis) -> Self {
         Self {
@@ -112,6 +121,7 @@ impl Filter {
             agent_key: None,
             kinds: Vec::new(),
             tags: Vec::new(),
+            condition: None,
             state: StateFilter::At {
                 at: now,
                 closed: false,

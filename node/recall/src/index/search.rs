@@ -45,11 +45,15 @@ pub(super) struct Segment<'a> {
 
 /// What a search knows beside its query.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Focus<'a> {
+pub struct Focus<'a> {
+    /// Only the documents that these allow are searched.
+    pub permissions: Option<&'a Permissions>,
+    /// An index that holds its vectors ignores it.
+    pub external: Option<External<'a>>,
     /// Only these items are searched.
-    pub(crate) among: Option<&'a HashSet<Item>>,
+    pub among: Option<&'a HashSet<Item>>,
     /// This speaker's turns get no score for the name with which they all start.
-    pub(crate) speaker: Option<&'a str>,
+    pub speaker: Option<&'a str>,
 }
 
 /// What the keyword lane found.
@@ -63,43 +67,9 @@ pub(super) struct ByWords {
 
 impl TenantIndex {
     /// Answers a query. Reads no clock; an answer depends on the living documents and the query only.
-    pub fn search(&self, query: &IndexQuery<'_>) -> IndexAnswer {
-        self.search_permitted(query, None)
-    }
-
-    /// As [`Self::search`], among the documents that `permissions` allow.
-    pub fn search_permitted(&self, query: &IndexQuery<'_>, permissions: Option<&Permissions>) -> IndexAnswer {
-        self.search_with(query, permissions, None, Focus::default())
-    }
-
-    /// As [`Self::search_permitted`]. An index that holds its vectors ignores `external`.
-    pub fn search_external(
-        &self,
-        query: &IndexQuery<'_>,
-        permissions: Option<&Permissions>,
-        external: External<'_>,
-    ) -> IndexAnswer {
-        self.search_among(query, permissions, external, Focus::default())
-    }
-
-    /// As [`Self::search_external`], among some of the items.
-    pub(crate) fn search_among(
-        &self,
-        query: &IndexQuery<'_>,
-        permissions: Option<&Permissions>,
-        external: External<'_>,
-        focus: Focus<'_>,
-    ) -> IndexAnswer {
-        self.search_with(query, permissions, self.external.then_some(external), focus)
-    }
-
-    fn search_with(
-        &self,
-        query: &IndexQuery<'_>,
-        permissions: Option<&Permissions>,
-        external: Option<External<'_>>,
-        focus: Focus<'_>,
-    ) -> IndexAnswer {
+    pub fn search(&self, query: &IndexQuery<'_>, focus: Focus<'_>) -> IndexAnswer {
+        let permissions = focus.permissions;
+        let external = focus.external.filter(|_| self.external);
         self.with_segments(|indexes| {
             let mut scratches: Vec<Scratch> = indexes.iter().map(|_| Scratch::default()).collect();
             let largest = (0..indexes.len()).max_by_key(|number| indexes[*number].columns.len());

@@ -174,8 +174,10 @@ fn ask_index(cx: &Context<'_>, text: &str, filter: &Filter, (limit, tuning): (us
     };
     let index = cx.source.index.read();
     let focus = Focus {
+        permissions: cx.rows.permissions(),
+        external: Some(external),
         among: request.narrowing.as_ref().map(|narrowing| &narrowing.items),
         speaker: request.speaker.as_deref(),
     };
-    index.search_among(&query, cx.rows.permissions(), external, focus)
+    index.search(&query, focus)
 }

@@ -19,7 +19,7 @@ pub struct Empty {
 
 impl Empty {
     /// The reason while the index loads.
-    pub const WARMING: &str = "index_warming";
+    pub(crate) const WARMING: &str = "index_warming";
 }
 
 pub(super) fn explain(cx: &Context<'_>, found: &IndexAnswer) -> Empty {
@@ -60,7 +60,7 @@ pub(super) fn explain(cx: &Context<'_>, found: &IndexAnswer) -> Empty {
             "as_of or known_at is earlier than anything in scope".to_owned(),
         );
     }
-    let filtered = !request.kinds.is_empty() || !request.tags.is_empty();
+    let filtered = request.leaves_out_turns();
     if filtered && (counts.removed_by_type_or_tag > 0 || request.query.trim().is_empty()) {
         return empty(
             "filtered_by_type_or_tag",

@@ -40,7 +40,7 @@ pub(super) fn mentions(cx: &Context<'_>, earlier: &Statement, names: &BTreeSet<S
 pub(super) fn reply(cx: &Context<'_>, hit: &Hit) -> Option<Item> {
     // The reply is not found through the index, which applies these.
     let filter = &cx.filter;
-    let leaves_out_turns = filter.items == Items::Memories || !filter.kinds.is_empty() || !filter.tags.is_empty();
+    let leaves_out_turns = filter.items == Items::Memories || filter.leaves_out_turns();
     if leaves_out_turns || filter.session.is_some() || filter.agent_key.is_some() || hit.superseded {
         return None;
     }

@@ -10,12 +10,9 @@ mod episodes;
 mod excerpt;
 mod exchange;
 mod later;
-#[doc(hidden)]
 pub mod narrowing;
-#[doc(hidden)]
 pub mod news;
 mod order;
-#[doc(hidden)]
 pub mod phrases;
 mod prompt;
 mod repeats;
@@ -44,7 +41,6 @@ use crate::index::{Candidates, Filter, ListedActivity, TenantIndex};
 use crate::rank::Tuning;
 
 pub use budget::entries_within;
-#[doc(hidden)]
 pub use discussion::is_in_group;
 pub use empty::Empty;
 pub use exchange::was_corrected;
@@ -52,7 +48,6 @@ pub use request::Request;
 pub use result::{Body, Entry, MemoryHit, Recall, TurnHit};
 pub use statement::is_statement;
 pub use thread::Thread;
-#[doc(hidden)]
 pub use weak::is_unknown_script;
 
 use request::Context;
@@ -106,17 +101,10 @@ pub(crate) fn activities(source: Source<'_>, request: &Request) -> Vec<ListedAct
 
 /// Answers a question.
 pub fn recall(source: Source<'_>, request: &Request) -> Recall {
-    recall_with_threads(source, request).0
-}
-
-/// Answers a question, and shows what came of its best matches in episodes.
-pub fn recall_with_threads(source: Source<'_>, request: &Request) -> (Recall, Vec<Thread>) {
-    let found = search(source, request);
-    (found.recall, found.threads)
+    search(source, request).recall
 }
 
 /// All that a search finds.
-#[doc(hidden)]
 pub struct Searched {
     pub recall: Recall,
     pub threads: Vec<Thread>,
@@ -124,7 +112,6 @@ pub struct Searched {
     pub similar: BTreeMap<MemoryId, u32>,
 }
 
-#[doc(hidden)]
 pub fn search(source: Source<'_>, request: &Request) -> Searched {
     let cx = Context::new(source, request);
 

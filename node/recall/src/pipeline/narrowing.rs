@@ -73,6 +73,7 @@ impl Narrowing {
                 items: Items::Both,
                 kinds: Vec::new(),
                 tags: Vec::new(),
+                condition: None,
                 ..filter.clone()
             };
             let places = Places::of(&cx, &of_any_kind);

@@ -48,7 +48,7 @@ pub struct News {
 
 /// `None` if the search has answered the question, or nothing happened in its period.
 pub fn instead_of(source: Source<'_>, request: &Request, found: &Recall) -> Option<News> {
-    let is_filtered = !request.kinds.is_empty() || !request.tags.is_empty() || request.strict_scope;
+    let is_filtered = request.leaves_out_turns() || request.strict_scope;
     let has_place = request
         .narrowing
         .as_ref()

@@ -1,9 +1,11 @@
 //! A question, and what follows from it for every stage: the filter, the scope and the moment.
 
+use std::sync::Arc;
+
+use crate::index::Condition;
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
-use std::sync::Arc;
 
 use waggle_domain::base::id::{Item, MemoryId, TurnId};
 use waggle_domain::base::kind::Kind;
@@ -27,7 +29,6 @@ use crate::rank::Tuning;
 
 /// A question. Build it with [`Request::new`] and change single fields.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Request {
     /// The words; blank lists what passes the filters, newest first.
     pub query: String,
@@ -47,6 +48,8 @@ pub struct Request {
     pub kinds: Vec<Kind>,
     /// All of these tags.
     pub tags: Vec<String>,
+    /// On the metadata.
+    pub condition: Option<Arc<Condition>>,
     /// Closed and scheduled memories too.
     pub include_invalidated: bool,
     /// The world as it was then.
@@ -84,19 +87,14 @@ pub struct Request {
     /// The size of the threads that show what came of the best matches in episodes; 0 for none.
     pub thread_bytes: usize,
     /// The size of a reply in lines, in which hits in a group's conversation come with the turns around them; 0 for none.
-    #[doc(hidden)]
     pub reply_bytes: usize,
     /// Set if only a part of the scope is searched.
-    #[doc(hidden)]
     pub narrowing: Option<Arc<Narrowing>>,
     /// The speaker of a group whose words the query asks for. The vector is then that of the query without the name.
-    #[doc(hidden)]
     pub speaker: Option<String>,
     /// Many notes of one writer that differ only in their numbers are one hit.
-    #[doc(hidden)]
     pub folds_repeats: bool,
     /// For a briefing without a project: the keys of the reader's personal projects. Of the others, only the whole team's lines count.
-    #[doc(hidden)]
     pub personal_projects: Option<Vec<String>>,
     /// The one thread that is wanted, by a turn in it.
     pub thread_of: Option<TurnId>,
@@ -105,6 +103,10 @@ pub struct Request {
 }
 
 impl Request {
+    /// Whether it asks for something that only memories have.
+    pub(crate) fn leaves_out_turns(&self) -> bool {
+        !self.kinds.is_empty() || !self.tags.is_empty() || self.condition.is_some()
+    }
     /// A first page of up to 20 memories and turns from the whole tenant, by keywords alone.
     pub fn new(query: &str, now: Millis) -> Self {
         let intent = interpret(query, now);
@@ -119,6 +121,7 @@ impl Request {
             items: Items::Both,
             kinds: Vec::new(),
             tags: Vec::new(),
+            condition: None,
             include_invalidated: false,
             known_at: None,
             limit: 20,
@@ -200,6 +203,7 @@ impl Request {
             agent_key: strict(&self.scope.agent_key()),
             kinds: self.kinds.clone(),
             tags: self.tags.clone(),
+            condition: self.condition.clone(),
             state,
             known_at: self.known_at.into_iter().chain(self.recorded_until).min(),
             period: self.intent.period,
@@ -264,7 +268,7 @@ impl<'a> Context<'a> {
             turns: RowCache::default(),
             turn_terms: RowCache::default(),
             is_usual_order: OnceCell::new(),
-            tags: TagFilter::new(&request.tags),
+            tags: TagFilter::new(&request.tags, request.condition.clone()),
             strict: Wanted::new(if request.strict_scope { scope } else { &nowhere }),
         }
     }

@@ -145,7 +145,7 @@ impl<'a> Page<'a> {
         let (cx, Item::Memory(id)) = (self.cx, hit.item) else {
             return false;
         };
-        let wants_turns = cx.request.items == Items::Both && cx.request.kinds.is_empty() && cx.request.tags.is_empty();
+        let wants_turns = cx.request.items == Items::Both && !cx.request.leaves_out_turns();
         let is_plain = |memory: &Memory| {
             is_extracted(memory)
                 && memory.open_conflict_count == 0

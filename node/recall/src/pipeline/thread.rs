@@ -41,7 +41,6 @@ const NOTES_MAX: usize = 2;
 
 /// Turns of one conversation, and the notes that amend them, in the order of time.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Thread {
     /// The entry that it is shown in place of. Amendments are further threads of the same entry. `None` if only a whole
     /// conversation matched.

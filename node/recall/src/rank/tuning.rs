@@ -169,7 +169,7 @@ tuning! {
 
 impl Tuning {
     /// The factor of a confidence.
-    pub fn confidence_factor(&self, confidence: Confidence) -> f32 {
+    pub(crate) fn confidence_factor(&self, confidence: Confidence) -> f32 {
         match confidence {
             Confidence::Explicit | Confidence::Inferred => 1.0,
             Confidence::Weak => self.weak_factor,

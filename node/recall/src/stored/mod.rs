@@ -32,7 +32,6 @@ type Summarize<'a> = &'a dyn Fn(&[Document]) -> Summaries;
 
 /// What the stored indexes of one tenant have in common.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Layout {
     folder: PathBuf,
     model: String,
@@ -194,12 +193,7 @@ impl<'a> StoredIndex<'a> {
     }
 
     /// Writes one segment of the first `missing` items, and takes them off that list. Changes may be noted between two calls.
-    pub fn build(&mut self, missing: &mut Vec<Item>, read: ReadDocuments<'_>) -> io::Result<()> {
-        self.build_summarized(missing, read, &|_| Summaries::default())
-    }
-
-    /// As [`Self::build`], and stores the summaries of the documents too.
-    pub fn build_summarized(
+    pub fn build(
         &mut self,
         missing: &mut Vec<Item>,
         read: ReadDocuments<'_>,
@@ -213,12 +207,7 @@ impl<'a> StoredIndex<'a> {
     }
 
     /// Moves a long tail into segments, and merges the small ones.
-    pub fn flush(&mut self, read: ReadDocuments<'_>) -> io::Result<()> {
-        self.flush_summarized(read, &|_| Summaries::default())
-    }
-
-    /// As [`Self::flush`], and stores the summaries of the documents too.
-    pub fn flush_summarized(&mut self, read: ReadDocuments<'_>, summarize: Summarize<'_>) -> io::Result<()> {
+    pub fn flush(&mut self, read: ReadDocuments<'_>, summarize: Summarize<'_>) -> io::Result<()> {
         if self.is_complete && self.tail.len() >= self.layout.tail_items {
             let (tail, mut taken) = (Vec::from_iter(std::mem::take(&mut self.tail)), 0);
             while taken < tail.len() {

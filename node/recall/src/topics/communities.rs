@@ -24,7 +24,7 @@ const LEVELS_MAX: usize = 8;
 
 /// The number of the community of each node; communities are numbered by their first node. A node without ties is alone.
 /// Ties with an unknown end, and those from a node to itself, are ignored.
-pub fn communities(nodes: usize, ties: &[Tie]) -> Vec<usize> {
+pub(crate) fn communities(nodes: usize, ties: &[Tie]) -> Vec<usize> {
     let mut graph = Graph::of(nodes, ties.iter().filter(|tie| tie.a != tie.b));
     let mut of_node: Vec<usize> = (0..nodes).collect();
     for _ in 0..LEVELS_MAX {

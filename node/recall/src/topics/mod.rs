@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 
 use waggle_language::content_words::WORDS_MAX;
 
-pub use communities::{Tie, communities};
+pub use communities::Tie;
+pub(crate) use communities::communities;
 
 /// A word that more memories have says nothing of what they are about.
 const SHARERS_MAX: usize = 64;

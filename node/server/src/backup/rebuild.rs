@@ -14,9 +14,12 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use crate::engine::SYSTEM;
 use waggle_config::format::{self, Unsupported};
+use waggle_domain::apply::apply;
 use waggle_domain::apply::restore::{self, Replayed, Sweep};
 use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::Principal;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::time::{Millis, Stamp};
 use waggle_domain::cluster::meta::{ApiKey, KeyId, NodeInfo, NodeState, Placement, ShardId};
@@ -25,6 +28,7 @@ use waggle_domain::cluster::unit::Unit;
 use waggle_domain::governance::policy::{Pattern, Policies, Policy};
 use waggle_domain::governance::projects::Projects;
 use waggle_domain::query::people::People;
+use waggle_domain::state::command::{Command, Entry};
 use waggle_domain::state::tables::typed::{self, TenantRows};
 use waggle_domain::state::tables::{Area, Key, ReadTables, Row, ShardKey, Tables, TenantKey};
 use waggle_shard::Member;
@@ -63,7 +67,7 @@ pub struct Shape {
     pub shards: u32,
     /// Replicas of each shard, once there are enough nodes.
     pub replication: u32,
-    /// The format of the source. A restore does not upgrade.
+    /// The format of the source. A restore keeps it, unless it is too old to be served.
     pub format: FormatVersion,
     /// Identifies the pepper and the cluster secret.
     pub secret_marks: Vec<u8>,
@@ -100,7 +104,7 @@ impl Drop for Staging {
     }
 }
 
-/// A store under construction. Load all rows, then replay erasures, then finish. All methods block.
+/// A store under construction. Load all rows, raise them, replay erasures, then finish. All methods block.
 pub struct Rebuild {
     // Closed before its directory is removed.
     database: Arc<Database>,
@@ -129,7 +133,6 @@ pub struct Rebuild {
 
 impl Rebuild {
     /// Whether a tenant has had its vectors copied to Qdrant. The new cluster gets another collection there.
-    #[doc(hidden)]
     pub fn uses_qdrant(&self) -> Result<bool, RebuildError> {
         let cluster = self.database.read(ShardId::META, typed::cluster_policy)?;
         let stored = self.database.read(ShardId::META, typed::policies)?;
@@ -177,9 +180,7 @@ impl Rebuild {
             if shard == ShardId::META {
                 tables.put(Key::Shard(ShardKey::Placement), Row::Placement(placement.clone()));
             }
-            if placement.format > FormatVersion::FIRST {
-                tables.put(Key::Shard(ShardKey::Format), Row::Format(placement.format));
-            }
+            tables.put(Key::Shard(ShardKey::Format), Row::Format(placement.format));
             tables.commit(&applied_state)?;
         }
         Ok(Self {
@@ -209,9 +210,9 @@ impl Rebuild {
         self.counts
     }
 
-    /// Records what the cluster is made from, for its own backups. Format 1 has no place for it.
+    /// Records what the cluster is made from, for its own backups.
     pub fn set_parent(&mut self, parent: String) {
-        self.parent = Some(parent).filter(|_| self.placement.format > FormatVersion::FIRST);
+        self.parent = Some(parent);
     }
 
     /// Keeps the sign-ins, promotions and members of the rows that follow. Their end leaves no record that a restore could replay, so this
@@ -286,6 +287,36 @@ impl Rebuild {
             self.counts.rows += 1;
         }
         self.write(rows, &mut |tables, key, row| restore::load(tables, key, row))
+    }
+
+    /// A source may have ended after its placement got a new format, and before its meta shard did. [`Self::raise`] then converts
+    /// what the source had yet to convert.
+    pub(super) fn keep_meta_format(&self, format: FormatVersion) -> Result<(), RebuildError> {
+        let mut meta = self.database.transaction(ShardId::META);
+        meta.put(Key::Shard(ShardKey::Format), Row::Format(format));
+        Ok(meta.commit(&self.applied_state)?)
+    }
+
+    /// Raises the loaded rows to the source's format, and at least to one that is served. It takes the command that a running
+    /// cluster would, because that converts rows too.
+    pub fn raise(&mut self) -> Result<(), RebuildError> {
+        let format = self.placement.format.max(FormatVersion::SERVED_MIN);
+        self.placement.format = format;
+        let entry = Entry {
+            stamp: self.stamp,
+            principal: Principal(SYSTEM.to_owned()),
+            request: None,
+            command: Command::ActivateFormat(format),
+        };
+        for known in &self.placement.shards {
+            let mut tables = self.database.transaction(known.shard);
+            apply(&mut tables, &entry);
+            if known.shard == ShardId::META {
+                tables.put(Key::Shard(ShardKey::Placement), Row::Placement(self.placement.clone()));
+            }
+            tables.commit(&self.applied_state)?;
+        }
+        Ok(())
     }
 
     /// Applies one file of erasure records from a later backup.

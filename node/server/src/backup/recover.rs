@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use waggle_domain::apply::apply;
+use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::{NodeId, Placement, ReplicaState, ShardId};
@@ -40,6 +41,7 @@ pub struct ShardSalvage {
 pub struct Survivors {
     databases: Vec<Arc<Database>>,
     placement: Placement,
+    meta_format: FormatVersion,
     tenants: Vec<TenantId>,
 }
 
@@ -69,7 +71,7 @@ impl Survivors {
                     .to_owned(),
             )
         };
-        let (placement, tenants) = {
+        let (placement, meta_format, tenants) = {
             let database = newest(&databases, ShardId::META)?.ok_or_else(no_meta)?;
             let view = database.view(ShardId::META);
             let tables = caught_up(database, &view, ShardId::META)?;
@@ -81,11 +83,16 @@ impl Survivors {
             });
             let placement = typed::placement(&tables);
             view.check()?;
-            (placement.ok_or_else(no_meta)?, tenants.collect::<Vec<_>>())
+            (
+                placement.ok_or_else(no_meta)?,
+                typed::format(&tables),
+                tenants.collect::<Vec<_>>(),
+            )
         };
         Ok(Self {
             databases,
             placement,
+            meta_format,
             tenants,
         })
     }
@@ -145,7 +152,9 @@ impl Survivors {
                 self.copy_shard(database, known.shard, &mut put)?;
             }
         }
-        rebuild.load_rows(batch)
+        rebuild.load_rows(batch)?;
+        rebuild.keep_meta_format(self.meta_format)?;
+        rebuild.raise()
     }
 
     fn copy_shard(

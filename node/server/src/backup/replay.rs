@@ -226,7 +226,8 @@ impl Replay {
             put(Key::Shard(ShardKey::LastStamp), Row::Stamp(typed::last_stamp(&view)))?;
             view.check()?;
         }
-        rebuild.load_rows(batch)
+        rebuild.load_rows(batch)?;
+        rebuild.keep_meta_format(self.database.read(ShardId::META, typed::format)?)
     }
 
     /// Passes the erasures and revocations to `write`, row by row, in the form of a backup's files.

@@ -24,6 +24,7 @@ pub(crate) struct NodeProbes(pub(crate) Arc<Engine>);
 
 impl Job for NodeProbes {
     const NAME: &str = "node_probes";
+    const WAITS_FOR_RAISE: bool = false;
     const CALLS_PEERS: bool = true;
     const INTERVAL: Duration = DISKS_EVERY;
     const WAITS_AT_START: bool = true;
@@ -111,7 +112,6 @@ impl Job for NodeProbes {
 /// Tells the failure detector what the probes found, and what this node knows of itself.
 fn observe(engine: &Engine, heard: &[(NodeId, Option<wire::NodeStatusReply>)]) {
     let (now, repair_after) = (engine.clock.monotonic(), engine.repair.upkeep().repair_after);
-    // A node of an earlier release has no findings.
     let findings = |status: &wire::NodeStatusReply| status.findings.clone().unwrap_or_default();
     let others = heard
         .iter()

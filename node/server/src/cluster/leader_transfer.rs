@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use futures::stream::{self, StreamExt as _};
 use tokio::time::{Instant, timeout_at};
-use tonic::{Code, Status};
+use tonic::Status;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::{NodeId, ShardId};
 use waggle_proto::wire;
@@ -71,8 +71,6 @@ pub(crate) async fn transfer_leadership(
         };
         match response {
             Ok(Ok(_)) => {}
-            // The target runs an older release without this call, and takes over with cold caches.
-            Ok(Err(status)) if status.code() == Code::Unimplemented => {}
             Ok(Err(status)) => {
                 tracing::warn!(shard = %handle.shard(), target_replica = target, %status, "leadership transfer aborted: the target failed to prepare");
                 return Err(Unavailable::NoQuorum);

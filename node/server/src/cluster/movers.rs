@@ -21,7 +21,6 @@ use futures::{FutureExt as _, StreamExt as _};
 use tokio::sync::watch::Receiver;
 use tokio::time::Instant;
 use tonic::Status;
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::cluster::placement::moves::{self, Move, MoveState};
 use waggle_domain::cluster::unit::MoveId;
@@ -181,7 +180,7 @@ async fn try_copy(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
         if !pulled.copied || pulled.lag > LAG_MAX {
             return Ok(());
         }
-        if uses_running_checksum(engine) && !prepare_proofs(engine, mv).await? {
+        if !prepare_proofs(engine, mv).await? {
             return Ok(());
         }
     }
@@ -193,13 +192,8 @@ async fn try_copy(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
         Ok(Ok(())) => complete(engine, mv).await,
         Ok(Err(status)) => Err(status),
         Err(_) => Err(Status::deadline_exceeded(format!(
-            "writes would have waited longer than {} s{}",
-            limit.as_secs(),
-            if uses_running_checksum(engine) {
-                ""
-            } else {
-                "; a large tenant moves only after `waggle cluster finalize-upgrade`"
-            }
+            "writes would have waited longer than {} s",
+            limit.as_secs()
         ))),
     }
 }
@@ -218,12 +212,6 @@ fn check_recorded_changes(noted: u64) -> Result<(), Status> {
         return Ok(());
     }
     Err(CallError::invalid("move", "writes arrive faster than they can be copied").into())
-}
-
-/// Whether both sides keep a running checksum. Before format 5, a node of an earlier release may take part, so both sides hash all
-/// rows during the freeze instead.
-fn uses_running_checksum(engine: &Engine) -> bool {
-    engine.placement.load().may_use(FormatVersion::FIFTH)
 }
 
 /// Starts the running checksum on both sides, and returns whether both are ready. Their initial scans do not block writes.
@@ -251,7 +239,6 @@ async fn cut_over(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
         return Err(Status::unavailable("the first rows arrived just before the freeze"));
     }
     report_step("proving");
-    let used_running_checksum = uses_running_checksum(engine);
     // Request both checksums concurrently, because writes are blocked. The source has recorded no changes since the freeze.
     let (at_source, at_target) = tokio::try_join!(
         request_proof(engine, mv, mv.source, None, false),
@@ -260,9 +247,6 @@ async fn cut_over(engine: &Arc<Engine>, mv: &Move) -> Result<(), Status> {
     if at_source.noted != pulled.noted {
         // The target pulled its rows from a stale leader of the source.
         return Err(Status::unavailable("the target is missing the latest rows"));
-    }
-    if uses_running_checksum(engine) != used_running_checksum {
-        return Err(Status::unavailable("the format changed between the two checksums"));
     }
     let evidence = evidence(&at_source, &at_target)?;
     check_stamps(&at_source, &at_target, engine.clock.wall())?;
@@ -401,7 +385,7 @@ async fn request_proof(
         id: mv.id.0,
         unit: Some(wire::unit(&mv.unit)),
         noted,
-        is_summed: uses_running_checksum(engine),
+        is_summed: true,
         prepare,
     };
     at_leader(

@@ -285,19 +285,17 @@ fn changed_rows(view: &ShardView<'_>, id: MoveId, reached: Progress) -> Chunk {
 pub(crate) async fn prove_here(engine: &Arc<Engine>, request: ProveMoveRequest) -> Result<ProveMoveReply, CallError> {
     let (id, unit, shard) = (MoveId(request.id), wire::unit_of(request.unit)?, ShardId(request.shard));
     engine.shard(shard)?.linearizable_read(STEP_TIME_MAX).await?;
-    if request.is_summed {
-        let sum = running_sum(engine, shard, id, &unit).await?;
-        if request.prepare {
-            let has_indexes = import::load_indexes(engine, shard, id).await;
-            let hash = sum
-                .filter(|_| has_indexes)
-                .map(|sum| sum.hash.to_vec())
-                .unwrap_or_default();
-            return Ok(ProveMoveReply {
-                hash,
-                ..ProveMoveReply::default()
-            });
-        }
+    let sum = running_sum(engine, shard, id, &unit).await?;
+    if request.prepare {
+        let has_indexes = import::load_indexes(engine, shard, id).await;
+        let hash = sum
+            .filter(|_| has_indexes)
+            .map(|sum| sum.hash.to_vec())
+            .unwrap_or_default();
+        return Ok(ProveMoveReply {
+            hash,
+            ..ProveMoveReply::default()
+        });
     }
     let database = Arc::clone(&engine.database);
     read(engine, shard, move |view| {
@@ -310,12 +308,8 @@ pub(crate) async fn prove_here(engine: &Arc<Engine>, request: ProveMoveRequest) 
             }
             _ => return Err(not_yet(id)),
         };
-        let proof = if request.is_summed {
-            // In these phases the rows no longer change, so the checksum of now is that of the view.
-            database.row_sum(shard, id).ok_or_else(|| not_yet(id))?
-        } else {
-            view.proof_of(&unit).map_err(|fault| failed(&fault))?
-        };
+        // In these phases the rows no longer change, so the checksum of now is that of the view.
+        let proof = database.row_sum(shard, id).ok_or_else(|| not_yet(id))?;
         let stamp = typed::last_stamp(view);
         Ok(ProveMoveReply {
             rows: proof.rows,

@@ -104,6 +104,7 @@ struct Replicas(Arc<Reconciler>, Receiver<u64>);
 
 impl Job for Replicas {
     const NAME: &str = "replicas";
+    const WAITS_FOR_RAISE: bool = false;
     const INTERVAL: Duration = ROUND_EVERY;
 
     async fn run(&mut self, round: &mut Round) {
@@ -121,6 +122,7 @@ struct Leadership(Arc<Reconciler>, Receiver<u64>);
 
 impl Job for Leadership {
     const NAME: &str = "leadership";
+    const WAITS_FOR_RAISE: bool = false;
     const CALLS_PEERS: bool = true;
     const INTERVAL: Duration = ROUND_EVERY;
 
@@ -143,6 +145,7 @@ struct LocalPlacement {
 
 impl Job for LocalPlacement {
     const NAME: &str = "local_placement";
+    const WAITS_FOR_RAISE: bool = false;
     const INTERVAL: Duration = IDLE_ROUND_EVERY;
 
     async fn run(&mut self, round: &mut Round) {
@@ -181,6 +184,7 @@ struct RemotePlacement {
 
 impl Job for RemotePlacement {
     const NAME: &str = "remote_placement";
+    const WAITS_FOR_RAISE: bool = false;
     const CALLS_PEERS: bool = true;
     const INTERVAL: Duration = ROUND_EVERY;
     const WAITS_AT_START: bool = true;

@@ -185,7 +185,7 @@ mod tests {
         assert_eq!(visited(&agenda, nothing), "abc");
         assert_eq!(visited(&agenda, || Err(())), "");
         assert_eq!(visited(&agenda, nothing), "all");
-        agenda.committed(SHARD, &[Command::ActivateFormat(FormatVersion::SECOND)]);
+        agenda.committed(SHARD, &[Command::ActivateFormat(FormatVersion::SERVED_MIN)]);
         assert_eq!(visited(&agenda, nothing), "all");
         agenda.replaced(SHARD);
         assert_eq!(visited(&agenda, nothing), "all");

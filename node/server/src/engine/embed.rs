@@ -285,11 +285,11 @@ impl Embedder {
     async fn encode_here(&self, flow: &Flow, priority: Priority, texts: Vec<Divided>) -> Option<Encoded> {
         let pool = self.pool.as_ref()?;
         let tokens: usize = texts.iter().map(|text| pool.estimated_tokens_of(text)).sum();
-        if priority == Priority::Write && pool.estimated_wait_for(flow, tokens) > self.wait_max {
+        if priority == Priority::Write && pool.estimated_wait(flow, tokens) > self.wait_max {
             return None;
         }
         let _counted = InFlight::add(&self.in_flight, texts.iter().map(Divided::rows).sum());
-        let embeddings = pool.submit_divided(flow, priority, texts).ok()?.wait().await.ok()?;
+        let embeddings = pool.submit(flow, priority, texts).ok()?.wait().await.ok()?;
         let tokens: usize = embeddings.iter().map(|embedding| embedding.tokens).sum();
         metrics::counter!("waggle_embedding_tokens_total").increment(tokens as u64);
         Some(embeddings.into_iter().map(|embedding| embedding.vector).collect())

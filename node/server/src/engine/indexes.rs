@@ -82,7 +82,7 @@ impl Engine {
             loop {
                 let parts = cover.parts.iter();
                 let loaded: Vec<Handle> = parts
-                    .filter_map(|(part, _)| self.indexes.lookup_part(&cover.home, part))
+                    .filter_map(|(part, _)| self.indexes.lookup(&cover.home, part))
                     .collect();
                 let counted = loaded.iter().filter(|handle| cover.may_be_cut || !handle.complete);
                 let items = counted.map(|handle| handle.items).reduce(|sum, items| sum + items);
@@ -126,12 +126,12 @@ impl Engine {
     async fn warm_part(self: &Arc<Self>, cover: &Cover, part: &Part, behind_max: usize) -> Result<(), CallError> {
         let is_near = |handle: &Handle| handle.complete && handle.behind <= behind_max;
         loop {
-            match self.indexes.lookup_part(&cover.home, part) {
+            match self.indexes.lookup(&cover.home, part) {
                 Some(handle) if is_near(&handle) => return Ok(()),
                 Some(handle) if handle.busy => tokio::time::sleep(WARM_POLL).await,
                 _ => {
                     let place = Arc::clone(&self.loads).acquire_owned().await;
-                    let known = self.indexes.lookup_part(&cover.home, part);
+                    let known = self.indexes.lookup(&cover.home, part);
                     if known.is_some_and(|handle| handle.busy || is_near(&handle)) {
                         continue;
                     }
@@ -202,10 +202,7 @@ impl Engine {
     pub(crate) fn index_status(&self, shard: ShardId, rows: TenantRows<'_>) -> IndexStatus {
         let cover = self.unrestricted_cover(shard, rows.tenant(), &Reach::Tenant).ok();
         let handles: Option<Vec<Handle>> = cover.and_then(|Cover { home, parts, .. }| {
-            parts
-                .iter()
-                .map(|(part, _)| self.indexes.lookup_part(&home, part))
-                .collect()
+            parts.iter().map(|(part, _)| self.indexes.lookup(&home, part)).collect()
         });
         let shown = |size: usize| {
             if rows

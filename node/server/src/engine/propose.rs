@@ -6,7 +6,7 @@ use std::time::Duration;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::Principal;
 use waggle_domain::base::time::Millis;
-use waggle_domain::cluster::meta::{Placement, ShardId};
+use waggle_domain::cluster::meta::{NodeState, Placement, ShardId};
 use waggle_domain::cluster::placement::upgrade;
 use waggle_domain::governance::projects::PolicyView;
 use waggle_domain::state::command::Command;
@@ -107,7 +107,7 @@ impl Engine {
     ) -> Result<(), CallError> {
         let handle = self.shard(shard)?;
         let activated = self.activated.lock().get(&shard).copied();
-        if activated.unwrap_or(FormatVersion::FIRST) < format {
+        if activated < Some(format) {
             if self.few_rows(shard, |_, tables| typed::format(tables)).await? < format {
                 handle
                     .propose(by_system(Command::ActivateFormat(format)), timeout)
@@ -198,24 +198,15 @@ impl Engine {
             let Some(next) = stored.and_then(|placement| self.finalized_alone(placement)) else {
                 return Ok(());
             };
-            match self
-                .execute(ShardId::META, Command::ChangePlacement(next.clone()))
-                .await
-            {
-                // The node registered its release at the same moment.
-                Err(error) if error.is_version_conflict() => {}
-                Err(error) => return Err(error),
-                Ok(()) => {
-                    tracing::info!(format = next.format.0, "upgraded the data format");
-                    self.learn(&next);
-                    return Ok(());
-                }
+            if self.change_format(&next).await? {
+                return Ok(());
             }
         }
     }
 
     fn finalized_alone(&self, mut placement: Placement) -> Option<Placement> {
-        let [node] = placement.nodes.as_mut_slice() else {
+        let mut present = placement.nodes.iter_mut().filter(|node| node.state != NodeState::Gone);
+        let (Some(node), None) = (present.next(), present.next()) else {
             return None;
         };
         node.formats = self.formats;

@@ -3,9 +3,8 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
-use waggle_domain::cluster::meta::{NodeState, ShardId};
+use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::federation::{BATCH_RECORDS_MAX, Peer, Sharing, Sites, check_site_name};
 use waggle_domain::governance::policy::Pattern;
 use waggle_domain::governance::repositories::ALL;
@@ -31,7 +30,7 @@ impl Site {
             .shard(ShardId::META)?
             .linearizable_read(LEADER_TIMEOUT)
             .await?;
-        self.engine.require_format(FormatVersion::SECOND)?;
+        self.engine.require_served()?;
         let directory = self.refresh().await?;
         let (peer, by) = (request.peer.as_str(), request.principal.as_str());
         let action = request
@@ -57,10 +56,9 @@ impl Site {
                 Output::Invited(invited)
             }
             Action::SendNames(names) => {
-                self.engine.require_format(FormatVersion::SEVENTH)?;
                 let tenant = self.tenant(&names.tenant).await?;
                 let set = |sharing: &mut Sharing| sharing.set_sends_names(names.enabled);
-                Output::Shared(self.change_rules(&tenant, peer, by, (false, false), set).await?)
+                Output::Shared(self.change_rules(&tenant, peer, by, false, set).await?)
             }
             Action::SetTransit(transit) => {
                 let tenant = self.tenant(&transit.tenant).await?;
@@ -69,7 +67,7 @@ impl Site {
                     return Err(CallError::rejected("not_found", why));
                 }
                 let set = |sharing: &mut Sharing| sharing.set_transit(transit.enabled);
-                Output::Shared(self.change_rules(&tenant, peer, by, (false, false), set).await?)
+                Output::Shared(self.change_rules(&tenant, peer, by, false, set).await?)
             }
             Action::Accept(accept) if accept.dry_run => Output::Offer(Box::pin(self.show_terms(&accept)).await?),
             Action::Accept(accept) => {
@@ -128,7 +126,6 @@ impl Site {
                         "is this site; only another site's data can be evicted",
                     ));
                 }
-                self.engine.require_format(FormatVersion::THIRD)?;
                 Pattern::of_any_project(&page.pattern).map_err(|why| CallError::invalid("pattern", why))?;
                 let tenant = self.tenant(&page.tenant).await?;
                 let reply = self.at_leader(call(&tenant, peer, Kind::Evict(page))).await?;
@@ -162,7 +159,7 @@ impl Site {
         tenant: &TenantId,
         peer: &str,
         by: &str,
-        (dry_run, send_old_deletions): (bool, bool),
+        dry_run: bool,
         change: impl Fn(&mut Sharing) + Sync,
     ) -> Result<Shared, CallError> {
         let projects = self.projects(tenant).await?;
@@ -173,7 +170,7 @@ impl Site {
         let before = self.directory().sharing(tenant, peer);
         let mut sharing = before.clone();
         change(&mut sharing);
-        let counts = self.new_deletions(tenant, peer, &sharing, !dry_run && !send_old_deletions);
+        let counts = self.new_deletions(tenant, peer, &sharing, !dry_run);
         let (deletions, old_deletions) = counts.await?;
         if !dry_run {
             sharing = self
@@ -229,35 +226,19 @@ impl Site {
         let drops_exclusion = old
             .iter()
             .any(|(pattern, share)| !share.send && !new.contains_key(pattern));
-        // A node of an earlier release cannot count them.
-        let can_count = self
-            .engine
-            .placement
-            .load()
-            .nodes
-            .iter()
-            .all(|node| node.state == NodeState::Gone || node.formats.contains(FormatVersion::THIRD));
-        if !adds_rule && !drops_exclusion || !can_count {
+        if !adds_rule && !drops_exclusion {
             return Ok((0, 0));
         }
-        let can_withhold = self.engine.require_format(FormatVersion::THIRD).is_ok();
         let policy = encode_policy(&sharing.clone().into_policy());
         let (mut next, mut new, mut old) = (Some(0), 0, 0);
         while let Some(after) = next {
             let page = Deletions {
                 policy: policy.clone(),
                 after,
-                withhold: withhold && can_withhold,
+                withhold,
             };
             let reply = self.at_leader(call(tenant, peer, Kind::Deletions(page))).await?;
             (next, new, old) = (reply.next, new + reply.deletions, old + reply.old_deletions);
-        }
-        if withhold && !can_withhold && old > 0 {
-            let why = format!(
-                "{old} earlier deletions would reach {peer} and may remove its own data; share with --send-old-deletions, or \
-                 run `waggle cluster finalize-upgrade` first to keep them here"
-            );
-            return Err(CallError::invalid("send_old_deletions", why));
         }
         Ok((new, old))
     }
@@ -287,10 +268,9 @@ impl Site {
     /// Removes the rules first, so that a later peer of the same name never inherits them.
     async fn remove(&self, peer: &str) -> Result<(), CallError> {
         self.clear_rules(peer).await?;
-        let remembers = self.engine.require_format(FormatVersion::THIRD).is_ok();
         self.change_sites(|sites| {
             let removed = sites.peers.extract_if(.., |known| known.name == peer).next();
-            if let Some(removed) = removed.filter(|removed| remembers && !removed.fingerprint.is_empty()) {
+            if let Some(removed) = removed.filter(|removed| !removed.fingerprint.is_empty()) {
                 sites.removed.retain(|known| known.name != peer);
                 sites.removed.push(Peer {
                     name: removed.name,
@@ -359,7 +339,7 @@ fn team_warning(sharing: &Sharing) -> Option<&'static str> {
     Some(if sharing.has_team_rule() {
         "the rule for 'default' also restricts the team's lines; share 'default' in the same direction"
     } else {
-        "the rule for '.all' covers only conversations; share it again in data format 7 for the team's lines"
+        "the rule for '.all' covers only conversations; share it again for the team's lines"
     })
 }
 

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::watch::Receiver;
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_proto::wire::federation::call::Kind;
@@ -59,8 +58,7 @@ impl Job for Connections {
         let site = &self.site;
         let meta = site.engine.shards.get(ShardId::META);
         let applied = meta.and(Some(self.changes.count()));
-        let is_active = site.engine.placement.load().may_use(FormatVersion::SECOND);
-        if is_active && (applied.is_none() || applied != self.loaded_at) && site.refresh().await.is_ok() {
+        if (applied.is_none() || applied != self.loaded_at) && site.refresh().await.is_ok() {
             self.loaded_at = applied;
         }
         // No port is opened before an operator invites a peer.

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::federation::{Action, RecordKey};
 use waggle_domain::governance::erasure::{Erasure, Step, Target};
@@ -63,7 +62,6 @@ impl Feed<'_> {
 
     /// Handles one page of the tenant's records.
     pub(super) async fn take_erasures(&self, page: Erased) -> Result<Reply, CallError> {
-        self.site.engine.require_format(FormatVersion::EIGHTH)?;
         // The peer forgets what this confirms, so a new leader must not miss a record that it has yet to apply.
         self.site
             .engine

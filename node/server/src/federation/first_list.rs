@@ -1,7 +1,6 @@
 //! Before format 10, a tenant without a list shared every project. Such a tenant gets the list of those that it uses, at the first call
 //! that depends on one, so that everybody reads what they read before.
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::federation::Sharing;
@@ -24,12 +23,12 @@ impl Site {
             let created_at = typed::tenant_info(tables, &id).map(|info| info.created_at);
             !view.has_list && created_at.is_some_and(|at| view.settings.predates_lists(format, at))
         });
-        if format < FormatVersion::FIFTH || !is_due.await? {
+        if !is_due.await? {
             return self.extend_limits_on_sharing(tenant).await;
         }
         self.refresh().await?;
         let stored = self.stored_projects(tenant).await?.into_values().collect();
-        let names = Projects::first_list(stored, self.directory().sharing(tenant, "").entries(), format);
+        let names = Projects::first_list(stored, self.directory().sharing(tenant, "").entries());
         self.give_first_list(tenant, names).await
     }
 

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::federation::Action;
 use waggle_federation::outbound::feed_for;
 use waggle_proto::log::{decode_imports, encode_imports};
@@ -17,9 +16,6 @@ const DECODING_STEPS_MAX: usize = 16 * SOURCES_MAX;
 
 impl Feed<'_> {
     pub(super) async fn imports(&self, request: Arc<Request>) -> Result<Vec<u8>, CallError> {
-        if FormatVersion(request.format) < FormatVersion::NINTH {
-            return Ok(Vec::new());
-        }
         self.read(move |_, rows, peer| match feed_for(rows, peer, &request) {
             Ok(feed) => encode_imports(&rows.imports_for(&feed, SOURCES_MAX)),
             Err(_) => Vec::new(),
@@ -29,7 +25,6 @@ impl Feed<'_> {
 
     /// The peer repeats them every few seconds, so only later ones reach the log.
     pub(super) async fn note_imports(&self, encoded: &[u8]) -> Result<(), CallError> {
-        self.site.engine.require_format(FormatVersion::NINTH)?;
         let decoded = decode_imports(encoded, &mut { DECODING_STEPS_MAX });
         let mut imports = decoded.map_err(|bad| CallError::invalid("imports", bad.to_string()))?;
         imports.truncate(SOURCES_MAX);

@@ -1,6 +1,5 @@
 //! Keeps restricted projects out of share rules.
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::federation::{Share, Sharing};
 use waggle_domain::governance::policy::Pattern;
@@ -30,9 +29,6 @@ impl Site {
 
     /// `crosses` is false for an exclusion.
     pub(super) fn check_shareable(&self, tenant: &TenantId, pattern: &Pattern, crosses: bool) -> Result<(), CallError> {
-        if pattern.is_project_name() {
-            self.engine.require_format(FormatVersion::EIGHTH)?;
-        }
         if crosses && self.is_restricted(tenant, pattern) {
             let why = format!(
                 "only members read '{pattern}', so it stays at this site; invite its members from other offices here"

@@ -2,9 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{MemoryId, TurnId};
-use waggle_domain::base::kind::Kind;
 use waggle_domain::base::removal_flag::RemovalFlag;
 use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
@@ -14,7 +12,7 @@ use waggle_domain::graph::removal::HiddenPassages;
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_federation::spans;
-use waggle_language::deleted::{hidden_passages, passages_for_earlier_site};
+use waggle_language::deleted::hidden_passages;
 use waggle_proto::log::{decode_erased_parts, decode_moves, decode_shipped, encode_erased_parts, encode_move};
 use waggle_proto::wire::federation;
 
@@ -28,17 +26,16 @@ const NOTICE_STEPS_MAX: usize = 200_000;
 /// A search that a peer dates further ahead is noted once its time has come.
 const AHEAD_MAX: i64 = 300 * Millis::SECOND;
 
-pub(super) fn attach(rows: TenantRows<'_>, peer: &str, peer_format: FormatVersion, batch: &mut federation::Batch) {
+pub(super) fn attach(rows: TenantRows<'_>, peer: &str, batch: &mut federation::Batch) {
     batch.searched_at = rows.retention().unmarked_until().0;
     // Nothing was ever removed.
     if rows.removal_state().last_batch == 0 {
         return;
     }
-    let takes_spans = peer_format >= FormatVersion::EIGHTH;
     // A digest lets its holder test a guess, so a partner gets none.
-    let takes_parts = peer_format >= FormatVersion::NINTH && rows.sharing(peer).is_office();
+    let takes_parts = rows.sharing(peer).is_office();
     // The peer's own turn may have lost words here.
-    for echo in batch.echoes.iter().filter(|_| takes_spans) {
+    for echo in &batch.echoes {
         if let Some(RecordKey::Turn(id)) = RecordKey::from_bytes(&echo.key) {
             batch.spans.extend(spans::pack(rows, id));
         }
@@ -64,13 +61,10 @@ pub(super) fn attach(rows: TenantRows<'_>, peer: &str, peer_format: FormatVersio
             // A hub passes on the moves of others.
             (RecordKey::Memory(id), true) => batch.moves.extend(rows.move_of(id).iter().flat_map(encode_move)),
             (RecordKey::Turn(id), false) => {
-                let hidden = if takes_spans {
-                    batch.spans.extend(spans::pack(rows, id));
-                    hidden_passages(rows, id)
-                } else {
-                    passages_for_earlier_site(rows, id)
+                batch.spans.extend(spans::pack(rows, id));
+                let Some(hidden) = hidden_passages(rows, id) else {
+                    continue;
                 };
-                let Some(hidden) = hidden else { continue };
                 let whole_turn = hidden.statements.is_empty().then_some(Fingerprint(0));
                 for statement in hidden.statements.into_iter().chain(whole_turn) {
                     batch
@@ -109,9 +103,6 @@ impl Notices {
     /// record of the batch.
     pub(super) fn actions(&self, engine: &Engine, rows: TenantRows<'_>, peer: &str, batch: &Batch) -> Vec<Action> {
         let now = engine.clock.wall();
-        if rows.format() < FormatVersion::FIFTH {
-            return Vec::new();
-        }
         let (mut tombstones, mut projects) = (BTreeSet::new(), BTreeMap::new());
         for record in batch.records.iter().map(|shipped| &shipped.record) {
             match (record.key, record.value()) {
@@ -145,38 +136,23 @@ impl Notices {
         let deleted = deleted
             .filter(|id| tombstones.remove(id))
             .filter_map(|id| rows.memory(id));
-        let mut deleted = Vec::from_iter(deleted);
-        let mut actions = Vec::new();
-        // The peer goes by the cluster's format, which a shard gets only with its next write.
-        if engine.require_format(FormatVersion::EIGHTH).is_ok() {
-            actions = self.hiding_spans(rows, &projects);
-            let deleted = std::mem::take(&mut deleted);
-            // The replies that repeat a moved note stay readable, unless it now has fewer readers than they have.
-            let is_gone = |memory: &&Memory| moves.get(&memory.id).is_none_or(|moved| moved.is_narrowed);
-            let replies = Vec::from_iter(
-                deleted
-                    .iter()
-                    .filter(is_gone)
-                    .flat_map(|memory| repetitions_of(rows, memory)),
-            );
-            let parts = replies.chunks(HIDDEN_AT_ONCE);
-            actions.extend(parts.map(|some| Action::HideSpans(Vec::new(), some.to_vec())));
-            let ids = Vec::from_iter(deleted.iter().map(|memory| memory.id));
-            actions.extend((!ids.is_empty()).then(|| Action::HideSpans(ids, Vec::new())));
-        }
-        // A name or a question asserts nothing.
-        for memory in deleted
-            .iter()
-            .filter(|memory| !matches!(memory.kind, Kind::Entity | Kind::Question))
-        {
-            for span in rows
-                .evidence(memory.id, usize::MAX)
-                .into_iter()
-                .filter_map(|(_, one)| one.turn)
-            {
-                hide(&memory.scope.project_key(), span.turn, memory.statement.exact);
-            }
-        }
+        let deleted = Vec::from_iter(deleted);
+        let mut actions = self.hiding_spans(rows, &projects);
+        // The replies that repeat a moved note stay readable, unless it now has fewer readers than they have.
+        let is_gone = |memory: &&Memory| moves.get(&memory.id).is_none_or(|moved| moved.is_narrowed);
+        let replies = Vec::from_iter(
+            deleted
+                .iter()
+                .filter(is_gone)
+                .flat_map(|memory| repetitions_of(rows, memory)),
+        );
+        actions.extend(
+            replies
+                .chunks(HIDDEN_AT_ONCE)
+                .map(|some| Action::HideSpans(Vec::new(), some.to_vec())),
+        );
+        let ids = Vec::from_iter(deleted.iter().map(|memory| memory.id));
+        actions.extend((!ids.is_empty()).then(|| Action::HideSpans(ids, Vec::new())));
         for entry in self.passages.chunks_exact(24) {
             if let Some((turn, statement)) = entry
                 .first_chunk()
@@ -192,14 +168,12 @@ impl Notices {
         let search = is_news.then_some(Action::NoteSearch(self.searched_at));
         actions.extend(hidden.chunks(HIDDEN_AT_ONCE).map(|some| Action::Hide(some.to_vec())));
         actions.extend(search);
-        if engine.require_format(FormatVersion::NINTH).is_ok() {
-            actions.extend((!moves.is_empty()).then(|| Action::NoteMoves(moves.into_values().collect())));
-            actions.extend(
-                parts
-                    .chunks(HIDDEN_AT_ONCE)
-                    .map(|some| Action::MarkParts(some.to_vec())),
-            );
-        }
+        actions.extend((!moves.is_empty()).then(|| Action::NoteMoves(moves.into_values().collect())));
+        actions.extend(
+            parts
+                .chunks(HIDDEN_AT_ONCE)
+                .map(|some| Action::MarkParts(some.to_vec())),
+        );
         actions
     }
 

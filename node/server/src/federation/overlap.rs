@@ -2,12 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::federation::{Share, Sharing};
 use waggle_domain::governance::policy::Pattern;
 use waggle_domain::governance::projects::path_of;
 use waggle_domain::governance::repositories::ALL;
-use waggle_federation::{Code, convert};
+use waggle_federation::convert;
 use waggle_proto::wire::federation::Link;
 use waggle_proto::wire::site::Feed;
 
@@ -42,10 +41,6 @@ pub(super) fn describe(feed: &mut Feed, ours: &Side<'_>, peer: &str, link: &Link
     if !link.connected && feed.peer_rules.is_empty() {
         return;
     }
-    let is_refused = feed
-        .error
-        .as_ref()
-        .is_some_and(|error| error.starts_with(Code::NotShared.word()));
     let patterns = &ours.patterns() | &theirs.patterns();
     for pattern in &patterns {
         let name = pattern.to_string();
@@ -59,13 +54,7 @@ pub(super) fn describe(feed: &mut Feed, ours: &Side<'_>, peer: &str, link: &Link
             continue;
         }
         let here = ours.share(pattern);
-        let mut there = theirs.share(pattern);
-        if !reported.says_what_it_sends {
-            // An earlier release reports its patterns only while it receives something.
-            there.send = !is_refused
-                && here.receive
-                && (feed.peer_rules.is_empty() || theirs.sharing.covering(pattern).is_some());
-        }
+        let there = theirs.share(pattern);
         let leaves = here.send && there.receive;
         let arrives = there.send && here.receive;
         feed.outbound.extend(leaves.then(|| name.clone()));
@@ -88,15 +77,6 @@ pub(super) fn describe(feed: &mut Feed, ours: &Side<'_>, peer: &str, link: &Link
         }
     }
     feed.shares_nothing = link.connected && feed.outbound.is_empty() && feed.inbound.is_empty();
-    if link.connected
-        && link.format < FormatVersion::SIXTH.0
-        && ours.sharing.of_team().send
-        && theirs.sharing.of_team().receive
-    {
-        feed.mismatches.push(format!(
-            "{peer} has not shown that it keeps the lines of .all from end users, so it gets no new ones; upgrade it"
-        ));
-    }
 }
 
 fn missing(lacking: &Side<'_>, other: &Side<'_>, pattern: &Pattern, tenant: &str) -> String {
@@ -188,7 +168,6 @@ mod tests {
             };
             let link = Link {
                 connected: true,
-                format: 7,
                 rules: [(String::new(), rules)].into(),
                 ..Link::default()
             };

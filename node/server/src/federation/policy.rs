@@ -7,7 +7,6 @@ use std::time::Duration;
 use futures::future::join_all;
 use tokio::time::timeout;
 use waggle_config::policy_file::{self, Owner, PolicyFile};
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::governance::audit::CLUSTER_TENANT;
@@ -41,11 +40,7 @@ impl Site {
     pub(crate) async fn administer_policy(&self, request: PolicyRequest) -> Result<PolicyReply, CallError> {
         let meta = self.engine.shard(ShardId::META)?;
         meta.linearizable_read(LEADER_TIMEOUT).await?;
-        // Before format 5 there are no lists.
-        if !request.first_list.is_empty() && self.engine.require_format(FormatVersion::FIFTH).is_err() {
-            return Ok(PolicyReply::default());
-        }
-        self.engine.require_format(FormatVersion::SECOND)?;
+        self.engine.require_served()?;
         let by = request.principal.as_str();
         if let Some(text) = &request.configured {
             self.install_configured(by, text).await?;
@@ -102,13 +97,6 @@ impl Site {
                 let why = format!("refused; the installed policy stays in force:\n{}", problems.join("\n"));
                 CallError::invalid("policy", why)
             })?;
-            // A gateway of an earlier release would go on sharing everything.
-            if file
-                .policy
-                .has_section(waggle_domain::governance::repositories::SECTION)
-            {
-                self.engine.require_format(FormatVersion::FIFTH)?;
-            }
             reply.warnings.clone_from(&file.warnings);
             for section in file.kept_in(policy) {
                 reply
@@ -446,7 +434,7 @@ impl Job for ClusterPolicy {
             return;
         }
         let configured = site.configured.lock().clone();
-        if configured.is_some() && site.engine.require_format(FormatVersion::SECOND).is_ok() {
+        if configured.is_some() {
             let request = PolicyRequest {
                 principal: crate::engine::SYSTEM.to_owned(),
                 configured,

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::owner::PersonId;
 use waggle_domain::base::scope::name_key;
@@ -12,7 +11,6 @@ use waggle_domain::governance::members::{Entries, Member};
 use waggle_domain::governance::policy::{Pattern, Policies, Policy};
 use waggle_domain::governance::projects::{Circumstances, Edit, Projects, Refusal, Report};
 use waggle_domain::state::command::Command;
-use waggle_domain::state::min_format::upgrade_required;
 use waggle_federation::Directory;
 use waggle_proto::wire::federation::call::Kind;
 use waggle_proto::wire::{EditedProjects, PolicyReply};
@@ -99,8 +97,7 @@ impl Site {
         loop {
             let cluster = self.cluster_policy().await?;
             let directory = self.refresh().await?;
-            let format = self.engine.placement.load().format;
-            let mut edited = plan(&directory, tenant, cluster, format, &in_use, request)?;
+            let mut edited = plan(&directory, tenant, cluster, &in_use, request)?;
             let must_ask = !edited.report.opened.is_empty() || !edited.report.joined.is_empty();
             if request.dry_run || (request.needs_confirmation && must_ask) {
                 return Ok(edited);
@@ -129,7 +126,6 @@ impl Site {
         tenant: &TenantId,
         request: Request<'_>,
     ) -> Result<PolicyReply, CallError> {
-        self.engine.require_format(FormatVersion::FIFTH)?;
         let edited = Box::pin(self.edit_projects(by, tenant, request)).await?;
         let effects = offices::effects(&self.directory(), tenant, &edited, request.edits);
         let Edited {
@@ -163,9 +159,6 @@ impl Site {
         tenant: &TenantId,
         id: &PersonId,
     ) -> Result<Entries, CallError> {
-        if self.engine.require_format(FormatVersion::EIGHTH).is_err() {
-            return Ok(Entries::default());
-        }
         let entries = self
             .refresh()
             .await?
@@ -193,7 +186,6 @@ impl Site {
     pub(super) async fn follow_cluster_policy(&self, by: &str, earlier: &Policy) -> Result<Vec<String>, CallError> {
         let cluster = self.cluster_policy().await?;
         let directory = self.refresh().await?;
-        let format = self.engine.placement.load().format;
         let request = Request {
             earlier_cluster: Some(earlier),
             ..Request::default()
@@ -202,7 +194,7 @@ impl Site {
         for (tenant, policy) in directory.policies.iter().filter(|(_, own)| {
             Entries::are_in(own) || Projects::need_format_9(own) || Sharing::peers(own).next().is_some()
         }) {
-            let planned = plan(&directory, tenant, cluster.clone(), format, &BTreeMap::new(), request)?;
+            let planned = plan(&directory, tenant, cluster.clone(), &BTreeMap::new(), request)?;
             if planned.policy != *policy || planned.before != planned.after {
                 let report = self.edit_projects(by, tenant, request).await?.report;
                 warnings.extend(report.warnings.iter().map(|warning| format!("in {tenant}, {warning}")));
@@ -225,7 +217,6 @@ fn plan(
     directory: &Directory,
     tenant: &TenantId,
     cluster: Policy,
-    format: FormatVersion,
     in_use: &BTreeMap<String, String>,
     request: Request<'_>,
 ) -> Result<Edited, CallError> {
@@ -250,7 +241,6 @@ fn plan(
         shares.filter(|(_, bits)| *bits != 0).collect()
     };
     let circumstances = Circumstances {
-        format,
         in_use,
         sites_of: &sites_of,
         policies: &policies,
@@ -261,7 +251,6 @@ fn plan(
         Refusal::Invalid(field, why) => CallError::invalid(field, why),
         Refusal::NotFound(why) => CallError::rejected("not_found", why),
         Refusal::TooLarge(why) => CallError::rejected("limit_exceeded", why),
-        Refusal::NeedsFormat(needed) => upgrade_required(needed, format).into(),
     })?;
     // A file or a whole list of aliases gives names without a rename. What was stray before must not block every later change.
     let is_file = request.first.is_some();

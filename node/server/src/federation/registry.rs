@@ -3,7 +3,6 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::{NodeState, ShardId};
 use waggle_domain::federation::{Peer, Sites, check_site_name};
@@ -131,7 +130,6 @@ impl Site {
     /// Replaces the site's key. Every peer is paused: one that does not know the new key yet would answer as if it had removed
     /// this site, and would then miss the deletions made meanwhile.
     pub(super) async fn rotate_key(&self) -> Result<(), CallError> {
-        self.engine.require_format(FormatVersion::THIRD)?;
         let changed = self.change_sites(|sites| {
             if sites.private_key.is_empty() {
                 return Err(CallError::invalid(

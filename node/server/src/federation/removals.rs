@@ -73,7 +73,7 @@ impl Feed<'_> {
             let terms = Terms {
                 ours: Sharing::new(policy, peer).to_rules(),
                 theirs: Sharing::from_rules(Pattern::covering("default").map(|any| (any, RECEIVE))).to_rules(),
-                sources: None,
+                ..Terms::default()
             };
             let (before, after) = (Outbound::new(rows, peer, None), Outbound::under(rows, peer, &terms));
             let is_new = |record: &Record| {

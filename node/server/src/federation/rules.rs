@@ -1,6 +1,5 @@
 //! `site share` and `site unshare`. A rule for a renamed project is set under each name that matters.
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::federation::{Share, Sharing};
 use waggle_domain::governance::policy::Pattern;
@@ -80,22 +79,18 @@ impl Site {
             patterns.retain(|name| *name == pattern || !(is_excluded(name) || has_rule(&sibling(&pattern))));
         }
 
-        let is_format_7 = self.engine.require_format(FormatVersion::SEVENTH).is_ok();
         let set = |sharing: &mut Sharing| {
             for name in &patterns {
-                if is_format_7 && share.is_default_direction {
+                if share.is_default_direction {
                     sharing.add_by_default(name.clone(), rule);
-                } else if is_format_7 {
-                    sharing.add(name.clone(), rule);
                 } else {
-                    sharing.set(name.clone(), Some(rule));
+                    sharing.add(name.clone(), rule);
                 }
             }
         };
         let mut after = before.clone();
         set(&mut after);
-        let options = (share.dry_run, share.send_old_deletions);
-        let mut shared = self.change_rules(&tenant, peer, by, options, set).await?;
+        let mut shared = self.change_rules(&tenant, peer, by, share.dry_run, set).await?;
         shared.warnings.extend(other_names_warning(&patterns));
         let is_only_sent =
             |(name, own): (&Pattern, Share)| own.send && !own.receive && rule_of(&before, name) != Some(own);
@@ -129,17 +124,12 @@ impl Site {
             patterns.truncate(1);
         }
         // Removing the rule would let a wider one, or the next invitation, share the project again.
-        let is_format_7 = self.engine.require_format(FormatVersion::SEVENTH).is_ok();
         let remove = |sharing: &mut Sharing| {
             for name in &patterns {
-                if is_format_7 {
-                    sharing.add(name.clone(), Share::default());
-                } else {
-                    sharing.set(name.clone(), Some(Share::default()));
-                }
+                sharing.add(name.clone(), Share::default());
             }
         };
-        let mut shared = self.change_rules(&tenant, peer, by, (false, false), remove).await?;
+        let mut shared = self.change_rules(&tenant, peer, by, false, remove).await?;
         shared.warnings.extend(other_names_warning(&patterns));
         Ok(shared)
     }

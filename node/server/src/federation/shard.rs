@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
@@ -25,7 +24,6 @@ use super::registry::decode_policy;
 use super::{Site, refusal, status};
 use crate::engine::Engine;
 use crate::error::CallError;
-use crate::legacy;
 
 /// How long a pull waits for a change. Below the timeout of a call between nodes.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(2);
@@ -143,11 +141,7 @@ impl Feed<'_> {
 
     /// A peer that receives again says what with its next request. Until then its rules are unknown.
     async fn note_not_receiving(&self, is_so: bool) -> Result<(), CallError> {
-        let read = self.read(|_, rows, peer| (rows.format(), rows.peer_view(peer).receives));
-        let (format, rules) = read.await?;
-        if format < FormatVersion::THIRD {
-            return Err(waggle_domain::state::min_format::upgrade_required(FormatVersion::THIRD, format).into());
-        }
+        let rules = self.read(|_, rows, peer| rows.peer_view(peer).receives).await?;
         if is_so == rules.is_some_and(|rules| rules.values().all(|share| !share.receive)) {
             return Ok(());
         }
@@ -173,7 +167,7 @@ impl Feed<'_> {
             let is_renamed = rows
                 .feed_state()
                 .is_some_and(|state| !state.site.is_empty() && state.site != name);
-            rows.needs_scan() || is_renamed && !name.is_empty() && rows.format() >= FormatVersion::THIRD
+            rows.needs_scan() || is_renamed && !name.is_empty()
         });
         if needs_step.await? {
             self.check_room()?;
@@ -192,9 +186,9 @@ impl Feed<'_> {
                 (
                     outbound::respond(rows, &directory.sites, peer, &asked).map(|mut response| {
                         if let Some(batch) = &mut response.batch {
-                            batch.has_attributes = rows.format() >= FormatVersion::SIXTH;
-                            batch.has_facts = rows.format() >= FormatVersion::SEVENTH;
-                            notices::attach(rows, peer, FormatVersion(asked.format), batch);
+                            batch.has_attributes = true;
+                            batch.has_facts = true;
+                            notices::attach(rows, peer, batch);
                         }
                         response
                     }),
@@ -254,9 +248,11 @@ impl Feed<'_> {
 
     async fn merge(&self, mut merge: Merge) -> Result<Reply, CallError> {
         let directory = self.directory()?;
+        // In a rolling upgrade, a node of release 0.8.0 may have pulled it from a peer that drops attributes.
+        if merge.batch.as_ref().is_some_and(|batch| !batch.has_facts) {
+            return Ok(refusal(Code::PeerOutdated.into()));
+        }
         let notices = merge.batch.as_mut().map(Notices::take).unwrap_or_default();
-        let is_peer_later = merge.batch.as_ref().is_some_and(|batch| batch.has_attributes);
-        let has_facts = merge.batch.as_ref().is_some_and(|batch| batch.has_facts);
         let prepared = self.read(move |engine, rows, _| {
             // Apply would refuse the batch, but only after its text has reached the log.
             if rows.policy_view().settings.tenant.is_deleted() {
@@ -281,7 +277,7 @@ impl Feed<'_> {
             .prepare(merge)
             .map(|batch| batch.map(|batch| crate::guards::redaction::screen(engine, rows, batch)))
         });
-        let mut batch = match prepared.await? {
+        let batch = match prepared.await? {
             Ok(Some(batch)) => batch,
             Ok(None) => {
                 return Ok(Reply {
@@ -291,17 +287,12 @@ impl Feed<'_> {
             }
             Err(error) => return Ok(refusal(error)),
         };
-        legacy::federation::drop_later_fields(&self.site.engine, &mut batch);
         if batch.records.iter().any(|shipped| !shipped.record.is_deleted()) {
             self.check_room()?;
         }
         let records = batch.records.iter().map(|shipped| shipped.record.key);
         let keys: Vec<RecordKey> = records.chain(batch.refused.iter().map(|(key, _)| *key)).collect();
         let actions = self.read(move |engine, rows, peer| {
-            // Between sites of format 7 a revision stays as it was signed, and apply keeps the audience.
-            if !has_facts || rows.format() < FormatVersion::SEVENTH {
-                legacy::federation::inherit_attributes(rows, &mut batch, is_peer_later);
-            }
             let mut actions = notices.actions(engine, rows, peer, &batch);
             actions.push(Action::Merge(batch));
             actions

@@ -1,6 +1,5 @@
 //! The settings that a tenant's own administrators change: its projects, their members, and who administers it.
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::governance::policy::{Pattern, Policy};
 use waggle_domain::governance::projects::Edit;
@@ -43,7 +42,6 @@ impl Site {
         change: Change,
         dry_run: bool,
     ) -> Result<PolicyReply, CallError> {
-        self.engine.require_format(FormatVersion::FIFTH)?;
         let edit = async |edits: Vec<Edit>| {
             let request = Request {
                 edits: &edits,

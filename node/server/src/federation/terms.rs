@@ -4,7 +4,6 @@ mod accepting;
 
 use std::collections::BTreeSet;
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::owner::PERSONAL;
 use waggle_domain::base::scope::name_key;
@@ -87,7 +86,7 @@ impl Site {
     pub(super) async fn withdraw_terms(&self, peer: &str, by: &str) -> Result<(), CallError> {
         for tenant in self.directory().tenants(peer) {
             if self.has_open_offer(&tenant, peer) {
-                self.change_rules(&tenant, peer, by, (false, false), withdraw).await?;
+                self.change_rules(&tenant, peer, by, false, withdraw).await?;
             }
         }
         Ok(())
@@ -118,7 +117,7 @@ impl Site {
                 return Err(CallError::invalid("team", why));
             }
             for entry in entries {
-                match self.usable(entry) {
+                match usable(entry) {
                     Ok(_) => listed.push(entry),
                     Err(warning) => warnings.push(warning),
                 }
@@ -154,7 +153,7 @@ impl Site {
                 && !sharing.of_project(stored).send
                 && !link.excludes(further)
                 && !link.excludes(stored)
-                && let Ok(pattern) = self.usable(stored)
+                && let Ok(pattern) = usable(stored)
             {
                 sharing.set(pattern, Some(share));
             }
@@ -167,7 +166,7 @@ impl Site {
             if !covered.is_empty() && !alias.splitn(2, '=').any(is_restricted) {
                 aliases.extend((aliases.len() < PATTERNS_MAX).then(|| alias.clone()));
                 for name in others {
-                    match self.usable(name) {
+                    match usable(name) {
                         Ok(pattern) => sharing.set(pattern, Some(share)),
                         Err(warning) => warnings.push(warning),
                     }
@@ -182,11 +181,8 @@ impl Site {
             rules,
             further_rules,
             aliases,
-            // Until then, a node of an earlier release may answer.
-            can_be_asked: self.engine.require_format(FormatVersion::EIGHTH).is_ok(),
-            decides_projects: proposal.team
-                && link.main_office().is_none()
-                && self.engine.require_format(FormatVersion::NINTH).is_ok(),
+            can_be_asked: true,
+            decides_projects: proposal.team && link.main_office().is_none(),
             ..Terms::default()
         };
         let mut agreement = self.check_terms(&terms, proposal.without_names).await?;
@@ -209,9 +205,6 @@ impl Site {
                 is_read_only: false,
             });
         }
-        for rule in &terms.further_rules {
-            warnings.push(format!("{:?} crosses only with a site of data format 8", rule.pattern));
-        }
         let offered = Vec::from_iter(agreement.rules.keys().cloned());
         let missing = self.missing_transit(&tenant, peer, &agreed, &offered);
         warnings.extend(missing.advice(&self.directory().sites.name, peer));
@@ -228,19 +221,6 @@ impl Site {
             ..Offer::default()
         };
         Ok((agreement, offer))
-    }
-
-    /// A project's pattern, or the warning that it is left out.
-    fn usable(&self, name: &str) -> Result<Pattern, String> {
-        match pattern_of(name) {
-            Ok(pattern) if pattern.is_project_name() && self.engine.require_format(FormatVersion::EIGHTH).is_err() => {
-                Err(format!(
-                    "{name:?} does not cross, because a rule for such a name needs data format 8"
-                ))
-            }
-            Ok(pattern) => Ok(pattern),
-            Err(_) => Err(format!("{name:?} does not cross, because no share rule can name it")),
-        }
     }
 
     /// Answers the holder of an invitation with what it would share by now.
@@ -292,12 +272,11 @@ impl Site {
     async fn preview_terms(&self, peer: &str, agreement: &Agreement) -> Result<Shared, CallError> {
         let agreed = self.under_terms(peer, agreement);
         let change = |sharing: &mut Sharing| sharing.clone_from(&agreed);
-        self.change_rules(&agreement.tenant, peer, "", (true, false), change)
-            .await
+        self.change_rules(&agreement.tenant, peer, "", true, change).await
     }
 
     pub(super) async fn agree(&self, peer: &str, by: &str, agreement: &Agreement) -> Result<Shared, CallError> {
-        self.change_rules(&agreement.tenant, peer, by, (false, false), |sharing| {
+        self.change_rules(&agreement.tenant, peer, by, false, |sharing| {
             agreement.apply_to(sharing)
         })
         .await
@@ -320,6 +299,11 @@ pub(super) fn covers(sharing: &Sharing, entry: &str) -> bool {
 /// Whether an entry of a list crosses in any direction.
 pub(super) fn crosses(sharing: &Sharing, entry: &str) -> bool {
     covers(sharing, entry) && !sharing.excludes(path_of(entry))
+}
+
+/// A project's pattern, or the warning that it is left out.
+fn usable(name: &str) -> Result<Pattern, String> {
+    pattern_of(name).map_err(|_| format!("{name:?} does not cross, because no share rule can name it"))
 }
 
 fn pattern_of(name: &str) -> Result<Pattern, CallError> {

@@ -3,21 +3,9 @@
 use waggle_domain::query::approvals::texts;
 use waggle_formats::redaction::{Error, Texts};
 
-use super::redaction::{policies, with_pass};
+use super::redaction::with_pass;
 use crate::call::Call;
 use crate::error::CallError;
-
-/// Before format 3, a write with links takes several commands, and an approval would execute only the first.
-pub(crate) async fn refuse_if_held(call: &Call, field: &str, project: &str) -> Result<(), CallError> {
-    let Some(namespace) = policies(call).await?.held_as(project) else {
-        return Ok(());
-    };
-    let why = format!(
-        "'{namespace}' holds writes for approval, which can include this field only after `waggle cluster finalize-upgrade`; \
-         leave it out"
-    );
-    Err(CallError::invalid(field, why))
-}
 
 /// Refuses to approve a write that the redaction rules would no longer let through. It cannot be masked now: memories, vectors
 /// and fingerprints have been derived from its text.

@@ -1,6 +1,5 @@
 //! Says on each new memory whether end users read it. They do only if its writer has named them.
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::owner::is_all_users;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::base::statement::Fingerprint;
@@ -17,9 +16,6 @@ use crate::call::{Call, ReadAccess};
 use crate::error::CallError;
 
 pub(crate) async fn mark(call: &Call, mut command: Command) -> Result<Command, CallError> {
-    if call.engine.require_format(FormatVersion::SIXTH).is_err() {
-        return Ok(command);
-    }
     let is_for_team = call.is_for_team;
     let whole = call.with_access(ReadAccess::WholeTenant);
     if let Command::ImportRecords(import) = &command {

@@ -2,7 +2,6 @@
 //! leader applies the command to a copy and looks at the result.
 
 use waggle_domain::apply::apply;
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::handle::Handle;
 use waggle_domain::base::id::Item;
 use waggle_domain::base::time::{Millis, Stamp};
@@ -10,7 +9,7 @@ use waggle_domain::governance::approval::Review;
 use waggle_domain::graph::attributes::Placement;
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::state::command::{Command, Entry, NewMemory};
-use waggle_domain::state::tables::typed::{self, TenantRows};
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_recall::briefing::is_suggestion;
 
 use super::new_memories;
@@ -87,11 +86,7 @@ async fn find<T: Send + 'static>(
                     stamp: Stamp { wall: now, logical: 0 },
                     principal,
                     request: None,
-                    command: if typed::format(&copy) >= FormatVersion::FOURTH {
-                        Command::Reviewed(Review::Waived, Box::new(command))
-                    } else {
-                        command
-                    },
+                    command: Command::Reviewed(Review::Waived, Box::new(command)),
                 };
                 let changed = apply(&mut copy, &entry).effects.changed;
                 let after = TenantRows::new(&copy, &tenant);

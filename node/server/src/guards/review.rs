@@ -31,7 +31,6 @@ pub(crate) async fn decide(call: &Call, command: Command) -> Result<Command, Cal
         && links
             .iter()
             .all(|link| link.evidence == link.evidence.for_prompt_link())
-        && call.stores_facts()
     {
         return Ok(Command::Reviewed(Review::Waived, Box::new(command)));
     }
@@ -116,11 +115,9 @@ pub(crate) async fn refuse_if_not_holdable(call: &Call, command: &Command) -> Re
 }
 
 async fn has_approvals(call: &Call) -> Result<bool, CallError> {
-    Ok(call.engine.placement.load().may_use(FormatVersion::FOURTH)
-        && call
-            .with_access(ReadAccess::WholeTenant)
-            .read_few(|_, rows| Ok(rows.settings().has_section(SECTION)))
-            .await?)
+    call.with_access(ReadAccess::WholeTenant)
+        .read_few(|_, rows| Ok(rows.settings().has_section(SECTION)))
+        .await
 }
 
 fn is_foreign_memory(call: &Call, rows: TenantRows<'_>, id: MemoryId) -> bool {

@@ -69,6 +69,7 @@ pub(crate) struct Files {
 
 impl Job for Files {
     const NAME: &str = "idle_files";
+    const WAITS_FOR_RAISE: bool = false;
     const INTERVAL: Duration = EXPIRE_EVERY;
     const WAITS_AT_START: bool = true;
 

@@ -84,6 +84,7 @@ fn set_size(shard: ShardId, bytes: u64) {
 
 impl Job for Gauges {
     const NAME: &str = "gauges";
+    const WAITS_FOR_RAISE: bool = false;
     const INTERVAL: Duration = Duration::from_secs(5);
     const BACKOFF_MAX: Duration = Self::INTERVAL;
     const SCOPE: Scope = Scope::DataLeaders;

@@ -128,7 +128,7 @@ async fn attach_batch(
         engine.with_rows(shard, &reading, |rows| {
             let awaiting = rows.state().awaiting_vectors;
             let texts = if leads && awaiting > 0 {
-                waiting_texts(engine, rows, after)
+                waiting_texts(rows, after)
             } else {
                 Vec::new()
             };
@@ -225,7 +225,7 @@ async fn embed(engine: &Engine, tenant: &TenantId, waiting: Vec<Waiting>) -> Opt
     Some(joined)
 }
 
-fn waiting_texts(engine: &Engine, rows: TenantRows<'_>, after: Option<Item>) -> Vec<Waiting> {
+fn waiting_texts(rows: TenantRows<'_>, after: Option<Item>) -> Vec<Waiting> {
     let (mut waiting, mut count) = (Vec::new(), 0);
     let mut items = rows.memories_awaiting_vectors(LATE_BATCH);
     items.extend(
@@ -241,13 +241,13 @@ fn waiting_texts(engine: &Engine, rows: TenantRows<'_>, after: Option<Item>) -> 
             Item::Memory(id) => rows.memory(id).map(|memory| Waiting {
                 item,
                 text_version: memory.text_version,
-                texts: vec![passages::of_memory(engine, &memory.label, &memory.content)],
+                texts: vec![passages::of_memory(&memory.label, &memory.content)],
                 author: memory.author,
             }),
             Item::Turn(id) => rows.turn(id).map(|turn| Waiting {
                 item,
                 text_version: 0,
-                texts: passages::turn_texts(engine, turn.role, &turn.text)
+                texts: passages::turn_texts(turn.role, &turn.text)
                     .into_iter()
                     .map(Divided::from)
                     .collect(),

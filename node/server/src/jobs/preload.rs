@@ -113,5 +113,5 @@ pub(crate) async fn written_since(
 pub(crate) fn is_worth_loading(engine: &Engine, cover: &Cover) -> bool {
     let (indexes, mut parts) = (&engine.indexes, cover.parts.iter());
     !cover.is_divided
-        || parts.all(|(part, items)| indexes.lookup_part(&cover.home, part).is_some() || indexes.has_room_for(*items))
+        || parts.all(|(part, items)| indexes.lookup(&cover.home, part).is_some() || indexes.has_room_for(*items))
 }

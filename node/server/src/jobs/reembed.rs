@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use waggle_config::checked::embedding::EmbeddingConfig;
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{Item, TenantId};
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::state::command::{AttachVectors, Command, RequeueVectors};
@@ -150,7 +149,6 @@ async fn scan_tenant(engine: &Arc<Engine>, shard: ShardId, tenant: &TenantId) ->
         if items.is_empty() {
             continue;
         }
-        engine.require_format(FormatVersion::SECOND)?;
         let is_first = queued == 0;
         queued += items.len();
         let command = Command::RequeueVectors(RequeueVectors {

@@ -41,6 +41,8 @@ pub(crate) trait Job: Send + 'static {
     const WAITS_AT_START: bool = false;
     /// Whether it calls other nodes in every round. They refuse a decommissioned node, so such a job then ends.
     const CALLS_PEERS: bool = false;
+    /// Whether it starts only when the data has a format that is served. Those that keep the cluster together must not wait.
+    const WAITS_FOR_RAISE: bool = true;
 
     fn run(&mut self, round: &mut Round) -> impl Future<Output = ()> + Send;
 
@@ -110,7 +112,7 @@ pub struct JobStatus {
 
 impl JobStatus {
     /// Whether it has failed too often in a row for that to be chance.
-    pub const fn is_failing(&self) -> bool {
+    pub(crate) const fn is_failing(&self) -> bool {
         self.consecutive_failures >= FAILING_FROM
     }
 }

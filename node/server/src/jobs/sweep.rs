@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{TenantId, TurnId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
@@ -61,8 +60,7 @@ impl Job for Sweeps {
     const INTERVAL: Duration = TICK;
 
     async fn run(&mut self, round: &mut Round) {
-        let is_active = self.engine.placement.load().may_use(FormatVersion::SECOND);
-        let Some(first) = round.shards.first().copied().filter(|_| is_active) else {
+        let Some(first) = round.shards.first().copied() else {
             return;
         };
         let cluster = self.engine.few_rows(first, |_, tables| typed::cluster_policy(tables));
@@ -186,8 +184,7 @@ async fn run(
             sweep.drain(queue, namespace, cutoff).await?;
         }
     }
-    let is_active = call.engine.require_format(FormatVersion::THIRD).is_ok();
-    if queues.contains(&Queue::Archive) && is_active && ages_expired(&policies) {
+    if queues.contains(&Queue::Archive) && ages_expired(&policies) {
         sweep.archive_expired(now).await?;
     }
     Ok(sweep.report)

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use tonic::{Request, Response, Status};
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{Principal, TenantId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
@@ -66,7 +65,6 @@ struct Target<'a> {
 
 impl Target<'_> {
     async fn handle(&self, principal: Principal, request: AuditRequest) -> Result<AuditReply, CallError> {
-        self.engine.require_format(FormatVersion::SECOND)?;
         let count = u64::from(request.count);
         if count > BATCH_EVENTS_MAX as u64 {
             return Err(CallError::invalid("count", format!("at most {BATCH_EVENTS_MAX}")));

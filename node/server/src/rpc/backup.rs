@@ -8,7 +8,6 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 use waggle_config::certificates::Subject;
 use waggle_domain::apply::restore;
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::{Placement, ShardId};
@@ -86,24 +85,22 @@ async fn begin(engine: &Arc<Engine>, by: &str, request: BeginBackupRequest) -> R
             return Err(CallError::not_found("tenant", &request.tenant));
         }
     }
-    if placement.may_use(FormatVersion::SECOND) {
-        let activity = Activity {
-            actor: by.to_owned(),
-            ..Activity::new(
-                "backup.started",
-                "read",
-                if only.is_some() { "tenant" } else { "cluster" },
-            )
-            .on(&only)
-        };
-        for tenant in BTreeSet::from_iter(tenant_of(CLUSTER_TENANT)?.into_iter().chain(only)) {
-            let step = Step::Append(vec![activity.clone()]);
-            let chain = Chain::Control;
-            let command = Command::Audit(Box::new(Audit { tenant, chain, step }));
-            // A cluster whose disks are full needs its backup most.
-            if !engine.has_no_room(ShardId::META) {
-                engine.execute_as(by, ShardId::META, command).await?;
-            }
+    let activity = Activity {
+        actor: by.to_owned(),
+        ..Activity::new(
+            "backup.started",
+            "read",
+            if only.is_some() { "tenant" } else { "cluster" },
+        )
+        .on(&only)
+    };
+    for tenant in BTreeSet::from_iter(tenant_of(CLUSTER_TENANT)?.into_iter().chain(only)) {
+        let step = Step::Append(vec![activity.clone()]);
+        let chain = Chain::Control;
+        let command = Command::Audit(Box::new(Audit { tenant, chain, step }));
+        // A cluster whose disks are full needs its backup most, and one that waits to be raised may have no audit log yet.
+        if !engine.has_no_room(ShardId::META) && placement.may_use(command.min_format()) {
+            engine.execute_as(by, ShardId::META, command).await?;
         }
     }
     Ok(wire::placement(&placement))

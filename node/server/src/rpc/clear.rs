@@ -275,7 +275,7 @@ fn counts_of_session(rows: TenantRows<'_>, project: Option<&str>, session: &str)
                 let Some(memory) = rows.memory(*id).filter(goes) else {
                     continue;
                 };
-                if outlives_session(rows, *id, session).unwrap_or(of_session < evidence.len()) {
+                if outlives_session(rows, *id, session) {
                     counts.evidence += u64::try_from(of_session).unwrap_or(u64::MAX);
                     continue;
                 }

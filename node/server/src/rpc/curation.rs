@@ -8,7 +8,6 @@ mod undo;
 
 use std::sync::Arc;
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::kind::Role;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::federation::RecordKey;
@@ -33,7 +32,6 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: CurationRequest) -> Re
     let action = request
         .action
         .ok_or_else(|| CallError::invalid("action", "is missing"))?;
-    engine.require_format(FormatVersion::THIRD)?;
     let project = match &action {
         Action::Read(request) => Some(request.scope.clone().unwrap_or_default().project),
         Action::Apply(request) => Some(request.scope.clone().unwrap_or_default().project),

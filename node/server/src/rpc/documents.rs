@@ -8,7 +8,6 @@ use std::sync::Arc;
 
 use moka::sync::Cache;
 use waggle_documents::Guards;
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::governance::permissions::Right;
@@ -34,8 +33,7 @@ impl Default for RecentGuards {
     }
 }
 
-fn source_of(call: &Call, given: Option<wire::DocumentSource>) -> Result<Source, CallError> {
-    call.engine.require_format(FormatVersion::EIGHTH)?;
+fn source_of(given: Option<wire::DocumentSource>) -> Result<Source, CallError> {
     let given = given.unwrap_or_default();
     let name = given.name.trim();
     if name.len() > SOURCE_NAME_BYTES_MAX || name.contains(char::is_control) {

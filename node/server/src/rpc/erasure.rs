@@ -12,7 +12,6 @@ use std::sync::Arc;
 
 use tokio::sync::Notify;
 use tonic::{Request, Response, Status};
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::query::federation::erasures::owed_peers;
 use waggle_domain::query::federation::feed::Outbound;
 use waggle_proto::wire::erasure_service_server::ErasureService;
@@ -44,7 +43,6 @@ impl ErasureCalls {
         let call = Call::new(&self.engine, context)?
             .without_request()
             .with_access(ReadAccess::Upkeep);
-        self.engine.require_format(FormatVersion::SECOND)?;
         call.linearize().await?;
         Ok(call)
     }

@@ -1,21 +1,28 @@
 //! What searches and lists share of a caller's filters.
 
+use std::sync::Arc;
+
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_recall::index::{Filter, TenantIndex, conditions_tag, metadata_tags, tags_like_conditions};
+use waggle_recall::index::{Condition, Filter, TenantIndex, metadata_tags, tags_like_conditions};
 
 use super::scoped::Also;
 use crate::error::CallError;
 
-/// The tags under which the index finds what passes all three.
-pub(super) fn as_tags(tags: &[String], metadata: &str, conditions: &str) -> Result<Vec<String>, CallError> {
+/// The tags under which the index finds what passes both.
+pub(super) fn as_tags(tags: &[String], metadata: &str) -> Vec<String> {
     let mut all: Vec<String> = tags.iter().map(|tag| tag.trim().to_owned()).collect();
     all.extend(metadata_tags(metadata));
-    if !conditions.is_empty() {
-        all.push(conditions_tag(conditions).map_err(|why| CallError::invalid("filters", why))?);
+    all
+}
+
+pub(super) fn condition_of(json: &str) -> Result<Option<Arc<Condition>>, CallError> {
+    if json.is_empty() {
+        return Ok(None);
     }
-    Ok(all)
+    let condition = Condition::parse(json).map_err(|why| CallError::invalid("filters", why))?;
+    Ok(Some(Arc::new(condition)))
 }
 
 /// Refuses an operator in `metadata`, unless a memory that the caller can read has that very value.
@@ -38,7 +45,7 @@ pub(super) fn check_equality(
         ..Filter::current(now)
     };
     if index
-        .by_time_of(&[], (&filter, rows.permissions()), true, None, 1)
+        .by_time(&[], (&filter, rows.permissions()), true, None, 1)
         .is_empty()
     {
         let why = "compares by equality, and no memory has this value; pass operators, AND and OR in 'filters'";

@@ -10,7 +10,6 @@ mod recorded;
 mod rules;
 
 use waggle_config::limits::{IDS_PER_CALL_MAX, QUOTE_BYTES_MAX};
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{ErasedId, MemoryId, TurnId};
 use waggle_domain::base::removal_flag::RemovalFlag;
 use waggle_domain::base::time::Millis;
@@ -44,10 +43,6 @@ const TURN_TERMS_MIN: usize = 3;
 /// Of a text in the reply.
 const EXCERPT_BYTES: usize = 400;
 
-fn stores_spans(call: &Call) -> bool {
-    call.engine.require_format(FormatVersion::EIGHTH).is_ok()
-}
-
 /// A person's hooks and apps have different credentials, so watches belong to the person.
 fn owner(call: &Call) -> u64 {
     let person = call.rights.viewer.person.as_ref().map(ToString::to_string);
@@ -75,9 +70,6 @@ pub(super) fn check_quote(quote: Option<&str>) -> Result<(), CallError> {
 
 /// Precedes the deletion of one memory. The spans hide nothing until that is gone, so it may still be refused or wait for approval.
 pub(super) async fn hide_repetitions(call: &Call, id: MemoryId) -> Result<(), CallError> {
-    if !stores_spans(call) {
-        return Ok(());
-    }
     call.linearize().await?;
     let Some(memory) = call.read_few(move |_, rows| Ok(rows.resolved(id))).await? else {
         return Ok(());
@@ -173,7 +165,6 @@ async fn forget_in_exchanges(call: &Call, plan: &mut Plan, watch: Watch) -> Resu
 
 /// An agent's deletion of memories and turns.
 pub(super) async fn handle(call: &Call, named: Vec<MemoryId>, reason: Reason) -> Result<DeleteMemoryReply, CallError> {
-    call.engine.require_format(FormatVersion::EIGHTH)?;
     if named.len() > IDS_PER_CALL_MAX + 1 {
         return Err(CallError::invalid("also", format!("at most {IDS_PER_CALL_MAX} ids")));
     }

@@ -19,7 +19,7 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::passage::PassageFinder;
 use waggle_language::text::cues::informative_terms;
 use waggle_proto::wire;
-use waggle_recall::briefing::{is_suggestion, nearest_in_open_projects, nearest_to, whole_sentence};
+use waggle_recall::briefing::{is_suggestion, nearest_to, whole_sentence};
 use waggle_recall::index::Items;
 use waggle_recall::pipeline::{Request, Source, newest};
 use waggle_recall::rank::durability::cosine;
@@ -110,8 +110,7 @@ pub(super) async fn nearest(
             Reach::Project(scope.project_key())
         };
         with_reach(engine, rows, shard, &scope, &reach, |source, request| {
-            let find = if is_agent { nearest_in_open_projects } else { nearest_to };
-            let nearest = find(source, &request, &written, vector.as_ref(), &except);
+            let nearest = nearest_to(source, &request, &written, vector.as_ref(), &except, is_agent);
             Neighbours {
                 lines: nearest
                     .memories

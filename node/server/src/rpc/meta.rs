@@ -18,8 +18,8 @@ use waggle_proto::wire::{
     FinalizeUpgradeReply, FinalizeUpgradeRequest, FindKeyReply, FindKeyRequest, FindTenantReply, FindTenantRequest,
     GetPlacementRequest, KeyInfo, ListKeysReply, ListKeysRequest, ListMovesReply, ListMovesRequest, ListTenantsReply,
     ListTenantsRequest, MoveInfo, NodeStatusReply, NodeStatusRequest, Placement, PlanClusterReply, PlanClusterRequest,
-    ReadIndexesReply, ReadIndexesRequest, RevokeKeyRequest, SetNodeStateRequest, ShardDigestReply, ShardDigestRequest,
-    StartMoveRequest, TenantInfo, TransferLeaderReply, TransferLeaderRequest, WatchPlacementRequest,
+    ReadIndexesReply, ReadIndexesRequest, RevokeKeyRequest, SetNodeStateRequest, StartMoveRequest, TenantInfo,
+    TransferLeaderReply, TransferLeaderRequest, WatchPlacementRequest,
 };
 use waggle_shard::Proposal;
 
@@ -234,11 +234,6 @@ impl MetaService for MetaCalls {
 
     async fn list_moves(&self, _: Request<ListMovesRequest>) -> Result<Response<ListMovesReply>, Status> {
         Ok(Response::new(super::moves::list(&self.engine).await?))
-    }
-
-    async fn shard_digest(&self, request: Request<ShardDigestRequest>) -> Result<Response<ShardDigestReply>, Status> {
-        let reply = super::placement::shard_digest(&self.engine, request.into_inner()).await?;
-        Ok(Response::new(reply))
     }
 
     async fn find_key(&self, request: Request<FindKeyRequest>) -> Result<Response<FindKeyReply>, Status> {

@@ -88,7 +88,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
     let extraction = extracted(&call, text_of(Speaker::User), text_of(Speaker::Assistant), observed_at).await?;
 
     // One request, so that a sentence and the memory extracted from it share their vector.
-    let of_turn = |(_, role, _, text): &(Speaker, Role, &str, String)| passages::turn_texts(engine, *role, text);
+    let of_turn = |(_, role, _, text): &(Speaker, Role, &str, String)| passages::turn_texts(*role, text);
     let turn_texts: Vec<Vec<String>> = said.iter().map(of_turn).collect();
     let mut texts = turn_texts.concat();
     texts.extend(

@@ -16,8 +16,7 @@ use waggle_domain::state::outcome::{Outcome, Rejection};
 use waggle_domain::state::tables::typed;
 use waggle_proto::wire::{
     self, CreateJoinTokenReply, CreateJoinTokenRequest, FinalizeUpgradeReply, FinalizeUpgradeRequest, PlanClusterReply,
-    PlanClusterRequest, SetNodeStateRequest, ShardDigestReply, ShardDigestRequest, TransferLeaderReply,
-    TransferLeaderRequest,
+    PlanClusterRequest, SetNodeStateRequest, TransferLeaderReply, TransferLeaderRequest,
 };
 use waggle_shard::Proposal;
 
@@ -27,9 +26,6 @@ use crate::error::CallError;
 
 /// Tries when somebody else changes the placement at the same time.
 const TRIES_MAX: usize = 8;
-/// Longest wait for the tables to reach the entry that a digest is asked for.
-const DIGEST_WAIT_MAX: Duration = Duration::from_secs(10);
-const DIGEST_POLL: Duration = Duration::from_millis(20);
 const TRANSFER_TIME_MAX: Duration = Duration::from_secs(5);
 
 pub(super) type Placements = Pin<Box<dyn Stream<Item = Result<wire::Placement, tonic::Status>> + Send>>;
@@ -182,7 +178,7 @@ pub(super) async fn plan(engine: &Arc<Engine>, request: PlanClusterRequest) -> R
             let health = |node| leader_eligibility::health(engine, node);
             let occupied = occupied_slots(engine).await?;
             let is_empty = |slot| occupied.as_ref().is_some_and(|occupied| !occupied.contains(&slot));
-            grows = growth::grow_with_empty(&mut next, request.shards, &health, &is_empty, engine.clock.wall())
+            grows = growth::grow(&mut next, request.shards, &health, &is_empty, engine.clock.wall())
                 .map_err(|refused| CallError::invalid("shards", refused.0))?;
             slots_to_move = growth::slots_to_move(&next);
         }
@@ -331,45 +327,5 @@ pub(super) async fn transfer_leader(
     Ok(TransferLeaderReply {
         leader_node: leader,
         took_ms: u64::try_from(took.as_millis()).unwrap_or(u64::MAX),
-    })
-}
-
-/// For gateways of earlier releases, which compare replicas while nobody writes.
-pub(super) async fn shard_digest(
-    engine: &Arc<Engine>,
-    request: ShardDigestRequest,
-) -> Result<ShardDigestReply, CallError> {
-    let shard = engine.replica(ShardId(request.shard))?;
-    let deadline = tokio::time::Instant::now() + DIGEST_WAIT_MAX;
-    while shard.status().applied_index.unwrap_or(0) < request.applied_index_min {
-        if tokio::time::Instant::now() >= deadline {
-            return Err(CallError::unavailable(
-                "this replica has not applied the entry yet",
-                Duration::from_secs(1),
-            ));
-        }
-        tokio::time::sleep(DIGEST_POLL).await;
-    }
-    let id = shard.shard();
-    let (digest, applied) = engine
-        .blocking(move |engine| {
-            let failed = |fault| CallError::unreadable("hash the rows of a shard", &fault);
-            let view = engine.database.view(id);
-            let digest = view.digest(&mut || !engine.ending.is_cancelled()).map_err(failed)?;
-            Ok((
-                digest.ok_or_else(|| CallError::not_leader(0))?,
-                view.applied_state().map_err(failed)?,
-            ))
-        })
-        .await?;
-    let position = applied.map(|bytes| waggle_shard::Position::decode(&bytes));
-    let applied = match position {
-        Some(Ok(position)) => position.applied.map_or(0, |last| last.index),
-        Some(Err(malformed)) => return Err(CallError::halted("read the applied state", &malformed)),
-        None => 0,
-    };
-    Ok(ShardDigestReply {
-        applied_index: applied,
-        digest: digest.to_vec(),
     })
 }

@@ -91,7 +91,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
             page.warnings.extend(fetched.earlier_work.clone());
             return Ok(page);
         }
-        let mut composed = briefing::compose_within(fetched.source(engine, rows, &index), &request, &quotes, budget);
+        let mut composed = briefing::compose(fetched.source(engine, rows, &index), &request, &quotes, budget);
         let briefing = &mut composed.briefing;
         let mut warnings = fetched.warnings(&request, &briefing.recall, &index);
         // Without a query nothing is sought by meaning, and texts without vectors are found like any other.
@@ -147,7 +147,7 @@ async fn preferences(call: &Call) -> Result<Option<Vec<waggle_domain::base::id::
 
 fn profile(source: Source<'_>, request: &Request, budget_bytes: usize) -> PrimeReply {
     let (mut reply, mut section) = (PrimeReply::default(), PrimeSection::default());
-    let (lines, omitted) = briefing::profile_within(source, request, budget_bytes);
+    let (lines, omitted) = briefing::profile(source, request, budget_bytes);
     reply.lines_omitted = omitted as u32;
     for line in lines {
         let line = match line {
@@ -190,12 +190,12 @@ fn message_of(turn: Turn) -> wire::TurnHit {
 }
 
 fn page(source: Source<'_>, request: &Request, folder: &str, omits_others: bool) -> PrimeReply {
-    let mut page = briefing::page_in(source, request, folder, !omits_others);
+    let mut page = briefing::page(source, request, folder, !omits_others);
     let mut is_cut = false;
     let mut retired = Vec::new();
     if !omits_others {
         retired = briefing::recently_retired(source, request);
-        let (suggestions, has_more) = page.suggestions_and_more(source, request);
+        let (suggestions, has_more) = page.suggestions(source, request);
         is_cut = has_more || page.has_more_others;
         page.others.extend(suggestions);
     }

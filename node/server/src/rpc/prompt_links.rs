@@ -150,7 +150,7 @@ const fn overlap(one: &Range<usize>, other: &Range<usize>) -> bool {
 
 /// For an episode that has just ended: links the rules that its user's agent stored while it ran.
 pub(super) async fn after_episode(call: &Call, scope: &Scope, members: &[TurnId]) {
-    if !call.stores_facts() || wait_for_index(call, scope).await.is_none() {
+    if wait_for_index(call, scope).await.is_none() {
         return;
     }
     let caller = call.clone();
@@ -205,7 +205,7 @@ fn may_link(rule: &Memory, prompt: &Scope) -> bool {
 
 /// For a rule that has just been stored: links it to one of the caller's last prompts in its project.
 pub(super) async fn after_rule(call: &Call, scope: &Scope, rule: MemoryId, written_at: Millis) {
-    if !call.stores_facts() || !call.is_warm_for_write(&scope.project_key()).await.unwrap_or(false) {
+    if !call.is_warm_for_write(&scope.project_key()).await.unwrap_or(false) {
         return;
     }
     let call = call.with_access(ReadAccess::WritableTranscripts);

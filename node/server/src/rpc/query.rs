@@ -360,7 +360,8 @@ fn checked(message: &QueryRequest, now: Millis) -> Result<Request, CallError> {
         Mode::Replay => Items::Turns,
     };
     request.kinds = kinds.collect::<Result<_, _>>()?;
-    request.tags = super::filters::as_tags(&message.tags, &message.metadata, &message.conditions)?;
+    request.tags = super::filters::as_tags(&message.tags, &message.metadata);
+    request.condition = super::filters::condition_of(&message.conditions)?;
     (request.compact, request.later_first) = (message.compact, message.search);
     request.include_invalidated = message.include_invalidated;
     request.as_of = message.as_of.map(Millis).or(request.as_of);

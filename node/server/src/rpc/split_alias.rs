@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::state::command::{Command, SplitAlias};
 use waggle_domain::state::outcome::Outcome;
 use waggle_proto::wire::{self, SplitAliasReply, SplitAliasRequest};
@@ -19,12 +18,6 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: SplitAliasRequest) -> 
     let id = wire::memory_id("node_id", &request.id)?;
     let alias = request.alias;
     check_text("alias", &alias, CONTENT_BYTES_MAX)?;
-    if !engine.placement.load().may_use(FormatVersion::SECOND) {
-        return Err(CallError::invalid(
-            "alias",
-            "undoing a merge needs format 2; finalize the cluster upgrade first",
-        ));
-    }
     call.linearize().await?;
     let planned = call
         .read(move |_, rows| Ok(SplitAlias::plan(rows, id, &alias, plan::new_memory_id())))

@@ -97,7 +97,7 @@ pub(super) async fn handle(
         vector: compared,
         observed_at: now,
         finds_repeats: !attributes.is_document(),
-        confirms_suggestions: request.copy_of.is_empty() && call.stores_facts(),
+        confirms_suggestions: request.copy_of.is_empty(),
     };
     let (memory, (near, neighbours)) = Box::pin(comparison.run(&call, memory)).await?;
     let memories = vec![memory];
@@ -174,7 +174,7 @@ async fn propose(
         memories,
         links: Vec::new(),
     };
-    let command = supersede::command(call, remember, predecessors).await?;
+    let command = supersede::command(remember, predecessors);
     match call.propose(command).await?.outcome {
         Outcome::Remembered(remembered) => Ok(remembered),
         _ => Err(CallError::halted(

@@ -1,17 +1,15 @@
 //! From the tags and attributes of a request to the list that is stored.
 
 use waggle_config::limits::{TAG_BYTES_MAX, TAGS_MAX};
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::graph::attributes::{MemoryAttributes, extension, facts, tags};
 use waggle_domain::state::import::check;
 use waggle_proto::wire::TagList;
 
-use crate::call::Call;
 use crate::error::CallError;
 
 /// The list of a new memory.
-pub(super) fn of_new(call: &Call, given: Vec<String>, attributes: Option<TagList>) -> Result<Vec<String>, CallError> {
-    let Some(attributes) = attributes.filter(|_| has_extension(call)) else {
+pub(super) fn of_new(given: Vec<String>, attributes: Option<TagList>) -> Result<Vec<String>, CallError> {
+    let Some(attributes) = attributes else {
         return checked(given, &[]);
     };
     let (own, attributes) = apart(given, attributes)?;
@@ -21,14 +19,10 @@ pub(super) fn of_new(call: &Call, given: Vec<String>, attributes: Option<TagList
 
 /// The list that replaces `stored`.
 pub(super) fn replacing(
-    call: &Call,
     stored: &[String],
     given: Vec<String>,
     attributes: Option<TagList>,
 ) -> Result<Vec<String>, CallError> {
-    if !has_extension(call) {
-        return checked(given, &[]);
-    }
     let (own, added) = match attributes {
         Some(attributes) => apart(given, attributes).map(|(own, added)| (own, Some(added)))?,
         None => (given, None),
@@ -42,11 +36,7 @@ pub(super) fn replacing(
     Ok(all)
 }
 
-pub(super) fn has_extension(call: &Call) -> bool {
-    call.engine.require_format(FormatVersion::SIXTH).is_ok()
-}
-
-/// The caller's tags without the attributes that were repeated for an earlier node, and the attributes.
+/// The caller's tags without the attributes that a gateway repeats among them, and the attributes.
 fn apart(
     mut given: Vec<String>,
     TagList { tags: attributes }: TagList,

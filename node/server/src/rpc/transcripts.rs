@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use waggle_config::limits::{LINKS_PER_CALL_MAX, MESSAGE_BYTES_MAX, TRANSCRIPT_BATCH_BYTES_MAX};
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{MemoryId, TurnId};
 use waggle_domain::base::kind::{Origin, Role};
 use waggle_domain::base::scope::namespace_of;
@@ -24,7 +23,6 @@ use super::store_memory::check_text;
 use crate::call::{Call, ReadAccess};
 use crate::engine::Engine;
 use crate::error::CallError;
-use crate::guards::approvals::refuse_if_held;
 use crate::guards::cap::decode_frame;
 use crate::jobs::sweep::{DUE_COUNT_MAX, command, count_due, sweep};
 use crate::plan;
@@ -60,7 +58,6 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TranscriptsRequest) ->
             reply.sweep = Some(due.await?);
         }
         Action::Sweep(_) => {
-            engine.require_format(FormatVersion::SECOND)?;
             reply.sweep = Some(sweep(&call, SWEEP_TIME_MAX).await?);
         }
         Action::Scan(scan) => reply.matches = super::hidden_matches::count(&call, scan).await?,
@@ -122,9 +119,8 @@ pub(super) fn attach(
     Ok(vec![new_turn(Role::User, text, now)])
 }
 
-/// Checks everything, then stores the turns with their links. Before format 3, the links take a second command.
+/// Checks everything, then stores the turns with their links.
 async fn put(call: &Call, request: Put) -> Result<Vec<TranscriptInfo>, CallError> {
-    call.engine.require_format(FormatVersion::SECOND)?;
     let scope = wire::scope_of(request.scope)?;
     let bytes: usize = request.turns.iter().map(|turn| turn.text.len()).sum();
     let link_count: usize = request.turns.iter().map(|turn| turn.links.len()).sum();
@@ -193,11 +189,7 @@ async fn put(call: &Call, request: Put) -> Result<Vec<TranscriptInfo>, CallError
         };
         links.iter().filter_map(link).collect()
     };
-    let links_later = !links.is_empty() && call.engine.require_format(FormatVersion::THIRD).is_err();
-    if links_later {
-        refuse_if_held(call, "links", &remember.scope.project).await?;
-    }
-    let write = if links.is_empty() || links_later {
+    let write = if links.is_empty() {
         Command::Remember(Box::new(remember))
     } else {
         let ids: Vec<TurnId> = remember.turns.iter().map(|turn| turn.id).collect();
@@ -211,13 +203,7 @@ async fn put(call: &Call, request: Put) -> Result<Vec<TranscriptInfo>, CallError
         return Err(CallError::halted("store turns", &"the outcome is of another command"));
     };
     // The ids come from the outcome: a repeated request gets those of the first.
-    let ids = remembered.turns;
-    if links_later {
-        let step = call.step(1);
-        let linked = step.propose(command(call, TurnChange::Link(links_of(&ids)))).await;
-        linked.map_err(CallError::after_a_part)?;
-    }
-    described(call, ids).await.map_err(CallError::after_a_part)
+    described(call, remembered.turns).await.map_err(CallError::after_a_part)
 }
 
 async fn described(call: &Call, ids: Vec<TurnId>) -> Result<Vec<TranscriptInfo>, CallError> {

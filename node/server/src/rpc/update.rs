@@ -218,7 +218,7 @@ async fn planned(
     }
     let mut tags = request
         .tags
-        .map(|list| super::tags::replacing(call, &current.tags, list.tags, request.attributes))
+        .map(|list| super::tags::replacing(&current.tags, list.tags, request.attributes))
         .transpose()?;
     if call.is_for_team {
         if !current.scope.project_key().is_empty() {
@@ -233,12 +233,10 @@ async fn planned(
     }
     if let Some(tags) = &mut tags {
         let given = LineFacts::take_from_caller(tags);
-        if call.stores_facts() {
-            tags.extend(given.entries(label, content));
-        }
+        tags.extend(given.entries(label, content));
     }
     // Apply decides whether the update confirms, and drops the sentence otherwise.
-    if call.stores_facts() && is_extracted(&current) && !changes_text {
+    if is_extracted(&current) && !changes_text {
         let memory = current.clone();
         let sentence = call.read(move |engine, rows| Ok(super::lines::sentence_entries(engine, rows, &memory)));
         let sentence = sentence.await?;

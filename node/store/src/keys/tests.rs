@@ -97,13 +97,13 @@ fn the_bytes_of_a_key_stay_what_they_are() {
     let acme: TenantId = "acme".parse().unwrap();
     assert_eq!(Slot::of(&acme).0, 0x08e1, "a slot is part of every stored key");
     let key = Key::Tenant(acme.clone(), TenantKey::Session("pp".to_owned(), "a\u{0}b".to_owned()));
-    let hex: String = bytes_of(&key).iter().map(|byte| format!("{byte:02x}")).collect();
+    let hex: String = hex::encode(bytes_of(&key));
     assert_eq!(
         hex,
         "00000007_08e2_61636d650001_29_70700001_6100ff620001".replace('_', "")
     );
     let key = Key::Shard(ShardKey::RequestAge(Millis(-1), acme, RequestId("r".to_owned())));
-    let hex: String = bytes_of(&key).iter().map(|byte| format!("{byte:02x}")).collect();
+    let hex: String = hex::encode(bytes_of(&key));
     assert_eq!(
         hex,
         "00000007_0000_02_7fffffffffffffff_61636d650001_720001".replace('_', "")

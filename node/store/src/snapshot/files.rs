@@ -46,7 +46,7 @@ pub(super) struct RowsFile {
 
 impl Manifest {
     pub(super) fn new(shard: ShardId, position: &Position, files: Vec<RowsFile>) -> Self {
-        let position = position.encode().iter().map(|byte| format!("{byte:02x}")).collect();
+        let position = hex::encode(position.encode());
         Self {
             format: FORMAT,
             shard: shard.0,
@@ -180,7 +180,9 @@ pub(super) fn read_manifest(from: &Path, shard: ShardId) -> Result<(Manifest, Po
     {
         return Err(wrong("a file name leaves the directory"));
     }
-    let bytes = from_hex(&manifest.position).ok_or_else(|| wrong("the position is not hexadecimal"))?;
+    let bytes = hex::decode(&manifest.position)
+        .ok()
+        .ok_or_else(|| wrong("the position is not hexadecimal"))?;
     let position = Position::decode(&bytes).map_err(|why| wrong(&why.to_string()))?;
     Ok((manifest, position))
 }
@@ -197,13 +199,6 @@ pub(super) fn copy_verified(from: &Path, file: &RowsFile, to: &mut impl Write) -
     } else {
         Err(damaged(format!("{}: its hash does not match", path.display())))
     }
-}
-
-fn from_hex(text: &str) -> Option<Vec<u8>> {
-    let digits = text.as_bytes().chunks(2);
-    digits
-        .map(|pair| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok())
-        .collect()
 }
 
 pub(super) fn damaged(detail: String) -> Fault {

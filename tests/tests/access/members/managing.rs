@@ -24,7 +24,7 @@ async fn a_project_opens_only_when_an_administrator_agrees_to_that() -> Result<(
     ben.store("hr", BAND).await?;
     assert_eq!(command.attempt("project members rh --add Hana", "").await?.0, Some(3));
 
-    let added = command.run("repository add hr sales --members Hana").await?;
+    let added = command.run("project add hr sales --members Hana").await?;
     assert_eq!(added["repositories"], json!(["*", "hr", "sales"]));
     assert_eq!(text(&added, "/changes/0/writers_losing_access/0/name"), "Ben");
     command.run("project open sales --yes").await?;

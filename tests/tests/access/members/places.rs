@@ -143,37 +143,6 @@ async fn after_a_restore_nobody_is_let_in_until_the_members_are_confirmed() -> R
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_later_restriction_raises_the_format_of_an_older_backup() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let data = folder.path().join("data");
-    let dev = Dev::start_in(&data, &[], &[("WAGGLE_TEST_FORMAT_MAX", "7")])?;
-    let ben = Caller::operator(&dev)?.issue("Ben", json!({"scopes": ALL})).await?;
-    ben.store("hr", "The salary band starts at 88,000").await?;
-    let restriction = json!({"name": "hr", "members": []});
-    let refused = ben.set_members(restriction.clone()).await.expect_err("format 7");
-    assert!(refused.to_string().contains("finalize-upgrade"), "{refused}");
-    offline(folder.path(), "backup create --data data --to backups")?;
-    dev.stop()?;
-
-    let dev = Dev::start(&data)?;
-    eventually(async || Operator::of_cluster(&dev)?.run("cluster finalize-upgrade").await).await?;
-    ben.at(&dev).set_members(restriction).await?;
-    offline(folder.path(), "backup create --data data --to backups --erasures-only")?;
-    let (dev, _) = recover(folder.path(), dev)?;
-    let ben = ben.at(&dev);
-    assert_eq!(
-        Caller::operator(&dev)?.get("/api/admin/cluster").await?["format_version"],
-        10
-    );
-    assert!(!ben.finds("salary band", "88,000").await?);
-    ben.set_members(json!({"name": "hr", "add": ["Ben"]})).await?;
-    ben.call("POST /api/admin/projects/confirm", json!({"name": "hr"}))
-        .await?;
-    assert!(ben.finds("salary band", "88,000").await?);
-    dev.stop()
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_tenants_copy_is_restricted_without_members_and_a_rollback_keeps_todays() -> Result<()> {
     let (folder, dev) = server()?;
     let operator = Caller::operator(&dev)?;

@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
+use backon::{BlockingRetryable as _, ExponentialBuilder};
 use futures::future::BoxFuture;
 use waggle_client::output::print_error;
 
@@ -93,25 +94,24 @@ impl Location {
     }
 
     pub(super) fn patiently<T>(&self, attempt: &mut dyn FnMut() -> Result<T>) -> Result<T> {
-        let (mut failing_since, mut pause) = (None, Duration::from_secs(1));
-        loop {
-            let error = match attempt() {
-                Err(error) if error.is::<Unavailable>() && !is_refusal(&error) => error,
-                done => return done,
-            };
+        let mut failing_since = None;
+        let may_pass = |error: &anyhow::Error| {
             let outage_max = if self.has_answered.load(Ordering::Relaxed) {
                 OUTAGE_MAX
             } else {
                 FIRST_OUTAGE_MAX
             };
             let lasted = failing_since.get_or_insert_with(Instant::now).elapsed();
-            if lasted >= outage_max || !self.is_patient.load(Ordering::Relaxed) {
-                return Err(error);
-            }
-            print_error(&format!("warning: {error:#}; trying again in {} s", pause.as_secs()));
-            #[expect(clippy::disallowed_methods, reason = "an outage has no event that ends it")]
-            std::thread::sleep(pause);
-            pause = (2 * pause).min(PAUSE_MAX);
-        }
+            error.is::<Unavailable>()
+                && !is_refusal(error)
+                && lasted < outage_max
+                && self.is_patient.load(Ordering::Relaxed)
+        };
+        let pauses = ExponentialBuilder::new().with_max_delay(PAUSE_MAX).without_max_times();
+        attempt
+            .retry(pauses)
+            .when(may_pass)
+            .notify(|error, pause| print_error(&format!("warning: {error:#}; trying again in {} s", pause.as_secs())))
+            .call()
     }
 }

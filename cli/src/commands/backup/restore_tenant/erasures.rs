@@ -37,12 +37,6 @@ pub(super) struct ErasureArgs {
     accept_unsearched: bool,
 }
 
-impl ErasureArgs {
-    pub(super) const fn are_given(&self) -> bool {
-        self.accept_unsearched || !self.erased_text_file.is_empty() || !self.erased_pattern.is_empty()
-    }
-}
-
 /// A text or pattern that the operator gives again.
 struct Given {
     /// For messages, which never quote it.

@@ -5,9 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::Result;
 use serde_json::{Value, json};
 use waggle_client::client::Client;
-use waggle_client::failure::{self, Failure};
 use waggle_client::output::print_error;
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::members::{Access, Entries, Entry};
@@ -18,21 +16,8 @@ use super::{Remote, patiently};
 
 const PATH: &str = "/api/admin/projects";
 
-pub(super) fn needs_upgrade() -> anyhow::Error {
-    Failure::new(
-        failure::CONFLICT,
-        "the backup has projects with members, which need format 8",
-    )
-    .next("run `waggle cluster finalize-upgrade`")
-    .into()
-}
-
 /// Which of a tenant's projects have members, without the members.
 pub(super) fn of_tenant(admin: &Client, tenant: &TenantId) -> Result<Entries> {
-    let cluster = patiently(|| admin.get("/api/admin/cluster"))?;
-    if cluster["format_version"].as_u64() < Some(FormatVersion::EIGHTH.0.into()) {
-        return Ok(Entries::default());
-    }
     let response = patiently(|| admin.get(&format!("{PATH}?tenant_id={tenant}")))?;
     let mut entries = Vec::new();
     for project in response["projects"].as_array().into_iter().flatten() {
@@ -108,18 +93,14 @@ pub(super) fn restrict(target: &Remote<'_>, mut wanted: Entries, source: Option<
 }
 
 /// Adds the backup's list to the target's, so that the projects stay shared. A tenant from before lists shared all that it has.
-pub(super) fn list(target: &Remote<'_>, rows: TenantRows<'_>, format: Option<u64>) -> Result<()> {
-    let format = FormatVersion(format.unwrap_or_default().try_into()?);
-    if format < FormatVersion::FIFTH {
-        return Ok(());
-    }
+pub(super) fn list(target: &Remote<'_>, rows: TenantRows<'_>) -> Result<()> {
     let view = rows.policy_view();
     let mut names = Vec::from_iter(view.projects.list().entries().map(str::to_owned));
     let stored = rows.projects(usize::MAX);
     let first_use = stored.iter().map(|project| project.first_used_at).min();
     if !view.has_list && first_use.is_some_and(|at| view.settings.predates_lists(rows.format(), at)) {
         let stored = stored.into_iter().map(|project| project.name);
-        names = Projects::first_list(stored.collect(), view.projects.entries(), format);
+        names = Projects::first_list(stored.collect(), view.projects.entries());
     }
     if names.is_empty() {
         return Ok(());
@@ -132,10 +113,6 @@ pub(super) fn list(target: &Remote<'_>, rows: TenantRows<'_>, format: Option<u64
 
 /// Gives the target the shown names and finished states of the backup, or of the running source where that knows the project.
 pub(super) fn name_and_finish(target: &Remote<'_>, of_backup: &Projects, source: Option<&Remote<'_>>) -> Result<()> {
-    let cluster = patiently(|| target.admin.get("/api/admin/cluster"))?;
-    if cluster["format_version"].as_u64() < Some(FormatVersion::NINTH.0.into()) {
-        return Ok(());
-    }
     let mut changes = BTreeMap::new();
     let mut states = BTreeMap::new();
     let mut note = |name: &str, mut names: Vec<String>, shown: Option<&str>, is_finished: bool| {

@@ -7,7 +7,7 @@ use crate::commands::connect::report::Line;
 use crate::connect::file::{self, FileError};
 use crate::connect::plan::{self, Removal, State};
 use crate::connect::previous::{self, Origin};
-use crate::connect::target::{PROMPT_REFERENCE, Target};
+use crate::connect::target::Target;
 use crate::failure;
 
 impl Job<'_> {
@@ -22,9 +22,7 @@ impl Job<'_> {
         let origin = previous::origin(self.client, target, before);
         // An earlier `connect` either left a backup or created the file.
         let is_ours = origin == Origin::Generated
-            && (!file::backups(path).is_empty()
-                || before.contains(PROMPT_REFERENCE)
-                || previous::is_made_from(self.client, target, before, ""));
+            && (!file::backups(path).is_empty() || previous::is_made_from(self.client, target, before, ""));
         if before == after || is_ours {
             return Ok(None);
         }
@@ -53,12 +51,7 @@ impl Job<'_> {
             .collect();
         let origin = |text: &str| previous::origin(self.client, target, text);
         let earlier = match file::read(&file::previous_path(&path)) {
-            Ok(Some(saved)) => Some(saved),
-            // Earlier releases kept a replaced entry only in the backup.
-            Ok(None) => backups
-                .first()
-                .filter(|backup| origin(backup) == Origin::Foreign)
-                .cloned(),
+            Ok(saved) => saved,
             Err(error) => return Line::failed(self.client, Some(path), error.to_string(), failure::GENERAL),
         };
         let removal = match (origin(&text), earlier) {

@@ -6,19 +6,18 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Result, bail, ensure};
 use waggle_formats::foreign::Skipped;
-use waggle_formats::vault::documents::{Source, Syntax, is_converted, is_draft, is_page, without_colours};
+use waggle_formats::vault::documents::{Syntax, is_converted, is_draft, is_page, without_colours};
 use waggle_formats::vault::{ArchiveError, ArchiveLimits, BASE_PATH, FILE_BYTES_MAX, belongs, document_path, is_note};
 
 use super::convert::{self, Text};
-use super::{Request, git, key_of};
-use crate::commands::source::Pages;
+use super::{Request, git};
 use crate::commands::transfer::progress::Progress;
 use crate::commands::transfer::{cursor_rules, vault};
 use crate::project::work_tree;
 
 const NO_DOCUMENT: &str = "is no document; those are Markdown, text, reStructuredText, AsciiDoc, HTML, PDF, .docx, .odt, .pptx, .xlsx, \
     .csv and .vtt files";
-/// Imports of release 0.6.0 skip these, such as `salaries.xlsx`, so a folder's are read only on request.
+/// Such a file may be `salaries.xlsx`, so a folder's are read only on request.
 pub(crate) const FURTHER_KINDS: [&str; 4] = ["pptx", "xlsx", "csv", "vtt"];
 
 /// Why a file is not read, with the format that would be.
@@ -66,8 +65,6 @@ pub(super) struct Chosen {
     is_named: bool,
     /// Those of [`FURTHER_KINDS`] that were asked for.
     kinds: Vec<String>,
-    /// The cluster is in format 8.
-    has_pages: bool,
     /// The paths that Git ignores. Those of folders end in `/`.
     ignored: BTreeSet<String>,
     /// Why Git could not say that.
@@ -76,14 +73,13 @@ pub(super) struct Chosen {
 }
 
 impl Chosen {
-    pub(super) fn of(request: &Request<'_>, has_pages: bool, progress: &Progress) -> Result<Self> {
+    pub(super) fn of(request: &Request<'_>, progress: &Progress) -> Result<Self> {
         let path = request.path;
         let whole = path.canonicalize()?;
         let mut chosen = Self {
             is_folder: whole.is_dir(),
             is_named: request.source.is_named(),
             kinds: request.kinds.to_vec(),
-            has_pages,
             ..Self::default()
         };
         let folder = if chosen.is_folder {
@@ -109,32 +105,6 @@ impl Chosen {
             }
         }
         Ok(chosen)
-    }
-
-    /// A server before format 9 does not notice another reader, so this client's text would end corrections and bring erased text back.
-    pub(super) fn keep_converted_pages(&mut self, source: &Source, stored: &Pages) {
-        let present = BTreeSet::from_iter(self.pages.iter().map(|file| key_of(source, &file.path)));
-        let converted = Vec::from_iter(stored.pages.iter().filter(|page| is_converted(&page.path)));
-        let mut known = BTreeSet::from_iter(stored.gone.iter().chain(converted.iter().map(|page| &page.key)));
-        known.retain(|key| present.contains(*key));
-        // A new file may be a missing page under another name.
-        let missing = converted
-            .iter()
-            .filter(|page| self.is_folder && !present.contains(&page.key));
-        let missing = Vec::from_iter(missing.map(|page| page.path.clone()));
-        for file in std::mem::take(&mut self.pages) {
-            let is_known = known.contains(&key_of(source, &file.path));
-            if !is_converted(&file.path) || (!is_known && missing.is_empty()) {
-                self.pages.push(file);
-                continue;
-            }
-            if !is_known {
-                self.unreadable.extend(missing.iter().cloned());
-            }
-            let why = "waits until the cluster's upgrade is finalized, because an earlier reader may have stored it";
-            self.skipped.mention(&file.path, why);
-            self.unreadable.push(file.path);
-        }
     }
 
     fn add_root(&mut self, folder: &Path) -> Result<()> {
@@ -268,10 +238,9 @@ impl Chosen {
         let is_page = || is_page(path, vault::read_note(place).as_deref().unwrap_or(&text));
         if is_draft(path, &text) {
             self.skipped.leave_out("draft");
-        } else if self.has_pages && (self.is_named || is_converted || is_page()) {
+        } else if self.is_named || is_converted || is_page() {
             self.pages.push(file);
         } else {
-            ensure!(!is_converted, "is read only once the cluster's upgrade is finalized");
             self.notes.push((document_path(path).unwrap_or(file.path), file.place));
         }
         Ok(())

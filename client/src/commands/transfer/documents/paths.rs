@@ -12,7 +12,7 @@ use waggle_formats::vault::documents::Syntax;
 
 use super::choose::{Chosen, File};
 use super::{Request, key_of};
-use crate::commands::source::{Page, Pages, Sources, Support};
+use crate::commands::source::{Page, Pages, Sources};
 use crate::failure::{self, Failure};
 use crate::project::relative;
 
@@ -33,17 +33,12 @@ fn usage(what: String, next: &str) -> anyhow::Error {
 }
 
 /// For a source with a name. Returns the stored pages that the import must know, which for a single file need not be all.
-pub(super) fn assign(
-    request: &Request<'_>,
-    chosen: &mut Chosen,
-    sources: &Sources<'_>,
-    support: Support,
-) -> Result<Pages> {
+pub(super) fn assign(request: &Request<'_>, chosen: &mut Chosen, sources: &Sources<'_>) -> Result<Pages> {
     if chosen.is_folder && request.page.is_some() {
         return Err(usage("--page is for a single file".to_owned(), "leave it out"));
     }
     let stored = match chosen.pages.as_mut_slice() {
-        [file] if !chosen.is_folder => place_file(file, request.page, sources, support)?,
+        [file] if !chosen.is_folder => place_file(file, request.page, sources)?,
         _ => sources.pages(true)?,
     };
     respell(request, chosen, &stored);
@@ -51,23 +46,18 @@ pub(super) fn assign(
 }
 
 /// The whole source is listed only if the file's page must be looked for by its name.
-fn place_file(file: &mut File, page: Option<&str>, sources: &Sources<'_>, support: Support) -> Result<Pages> {
-    let lists_one = support == Support::HeldText;
+fn place_file(file: &mut File, page: Option<&str>, sources: &Sources<'_>) -> Result<Pages> {
     let mut known = page.map(str::to_owned);
     if let Some(page) = page {
         check_kind(page, &file.path)?;
-    } else if lists_one {
+    } else {
         let sample = sources.sample()?.pages;
         // A few pages may lie beside the file by chance, and a source of so few costs little to list.
         known = path_in_copy(&file.place, &sample).filter(|_| sample.len() >= SAMPLE_MIN);
     }
     if let Some(path) = known {
         file.path = path;
-        return if lists_one {
-            spellings_of(&file.path, sources)
-        } else {
-            sources.pages(true)
-        };
+        return spellings_of(&file.path, sources);
     }
     let stored = sources.pages(true)?;
     let (path, of_other_folder) = page_of_file(&file.place, &stored.pages)?;

@@ -1,7 +1,6 @@
 //! Decides what an erasure does to one memory.
 
 use super::{Found, Search};
-use crate::base::format::FormatVersion;
 use crate::base::id::{EvidenceId, MemoryId, Principal};
 use crate::base::scope::Scope;
 use crate::federation::RecordKey;
@@ -9,7 +8,6 @@ use crate::governance::erasure::record::Name;
 use crate::governance::erasure::{Contribution, ErasedEdits, Target};
 use crate::graph::link::Link;
 use crate::graph::memory::{Evidence, Memory};
-use crate::legacy;
 use crate::query::erasure::contribution::{inherited, is_own_alias, is_own_change, without};
 use crate::query::erasure::notes::{retraction, rewordings};
 use crate::query::erasure::{derived, residue};
@@ -27,7 +25,7 @@ impl Search<'_> {
         if own.is_empty() {
             self.list(rows, &sources, false, found);
         }
-        let kept = match own.last().filter(|_| rows.format() >= FormatVersion::FIFTH) {
+        let kept = match own.last() {
             Some(Target::Memory(_)) => {
                 let leaves = |source: &Source| {
                     source.act == Act::Edit && source.leaves(&|scope, author| self.origin(scope, author))
@@ -79,8 +77,6 @@ impl Search<'_> {
     fn own_targets(&self, rows: TenantRows<'_>, sources: &Sources) -> Vec<Target> {
         if self.is_textual() {
             self.by_text(rows, sources)
-        } else if rows.format() < FormatVersion::FIFTH {
-            legacy::erasure::targets(self, rows, &sources.memory, sources.is_trashed)
         } else if self.takes_original(rows, sources) {
             self.without_copied_words(rows, sources)
         } else {
@@ -216,7 +212,7 @@ impl Search<'_> {
             || records.any(|record| residue::of_record(&record).iter().any(|text| self.matches(text)))
             || matches!(self, Self::Literal(literal) if is_derived(literal))
         {
-            let marks = self.marks_of_text(rows, sources);
+            let marks = self.marks_of_text(sources);
             return marks.into_iter().chain([Target::Memory(memory.id)]).collect();
         }
         let loses_its_turn = |source: &Source| {
@@ -227,10 +223,7 @@ impl Search<'_> {
                 .and_then(|span| rows.live_or_trashed(|rows| rows.turn(span.turn)));
             turn.is_some_and(|turn| self.turn(&turn)) || self.evidence(rows, &source.evidence)
         };
-        if rows.format() >= FormatVersion::FIFTH
-            && sources.is_rewording()
-            && sources.quotation().is_some_and(loses_its_turn)
-        {
+        if sources.is_rewording() && sources.quotation().is_some_and(loses_its_turn) {
             // The rest of that conversation has been curated, and might only suggest the note again.
             let own = sources
                 .quotation()
@@ -275,10 +268,7 @@ impl Search<'_> {
 
     /// Whether the reason for which this link closed a memory is erased, and with it all that has replaced the winner since.
     pub(super) fn takes_closure(&self, rows: TenantRows<'_>, link: &Link) -> bool {
-        let resolution = link
-            .resolution
-            .as_ref()
-            .filter(|_| rows.format() >= FormatVersion::FOURTH);
+        let resolution = link.resolution.as_ref();
         let Some((winner, by)) = resolution.and_then(|one| Some((rows.memory(one.winner?)?, &one.by))) else {
             return false;
         };

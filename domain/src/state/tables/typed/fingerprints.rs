@@ -55,7 +55,7 @@ impl TenantRows<'_> {
     }
 
     /// Memories of a project that have a fingerprint, oldest id first.
-    pub fn with_fingerprint(
+    pub(crate) fn with_fingerprint(
         &self,
         project_key: &str,
         form: Form,

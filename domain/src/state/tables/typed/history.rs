@@ -43,7 +43,6 @@ impl TenantRows<'_> {
     }
 
     /// Those of the tenant's latest changes that the caller sees. Unlike a limit, this bounds the rows that are read.
-    #[doc(hidden)]
     pub fn latest_changes(&self, count: u64) -> Vec<(u64, Change)> {
         let newest = self.state().changes;
         self.changes_between(newest.saturating_sub(count) + 1, newest.max(1), usize::MAX)
@@ -139,7 +138,7 @@ impl TenantRows<'_> {
     }
 
     /// Keys of agents, in order.
-    pub fn agent_keys(&self, limit: usize) -> Vec<String> {
+    pub(crate) fn agent_keys(&self, limit: usize) -> Vec<String> {
         let from = self.key(TenantKey::Agent(String::new()));
         let to = self.key(TenantKey::Fingerprint(
             String::new(),

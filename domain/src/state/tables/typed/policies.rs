@@ -9,30 +9,25 @@ use crate::governance::projects::{Membership, PolicyView, Projects, Standings};
 use crate::state::tables::TenantKey;
 
 impl TenantRows<'_> {
-    #[doc(hidden)]
     pub fn policy_view(&self) -> Arc<PolicyView> {
         self.tables.policy_view(&self.key(TenantKey::Policy))
     }
 
     /// Both policies without the projects. Unlike [`Self::policies`], it costs the same for any number of those.
-    #[doc(hidden)]
     pub fn settings(&self) -> Policies {
         self.policy_view().settings.clone()
     }
 
-    #[doc(hidden)]
     pub fn project_settings(&self) -> Arc<Projects> {
         Arc::clone(&self.policy_view().projects)
     }
 
     /// The rules for a peer. They are only for reading, because their policy lacks the projects.
-    #[doc(hidden)]
     pub fn sharing(&self, peer: &str) -> Sharing {
         Sharing::of_view(&self.policy_view(), peer)
     }
 
     /// `None` in a tenant without members and finished projects.
-    #[doc(hidden)]
     pub fn standings(&self, membership: &Arc<Membership>) -> Option<Standings> {
         let projects = self.project_settings();
         (!projects.are_all_open()).then(|| Standings::new(projects, Arc::clone(membership)))

@@ -77,7 +77,6 @@ impl<'a> TenantRows<'a> {
     }
 
     /// A project and those below its name, with their keys.
-    #[doc(hidden)]
     pub fn projects_under(&self, root: &str, limit: usize) -> Vec<(String, Project)> {
         // '0' follows '/'.
         let [from, to] = ["", "0"].map(|end| TenantKey::Project(format!("{root}{end}")));

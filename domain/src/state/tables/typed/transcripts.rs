@@ -146,13 +146,11 @@ impl TenantRows<'_> {
         row!(self.tables, self.key(TenantKey::MessageOf(turn)), Message)
     }
 
-    #[doc(hidden)]
     pub fn has_flag(&self, flag: RemovalFlag<'_>) -> bool {
         self.has_flag_key(flag.key())
     }
 
     /// For a flag of which only the key is known, because a command, a backup or an index row carries it.
-    #[doc(hidden)]
     pub fn has_flag_key(&self, key: ErasedId) -> bool {
         self.tables.get(&self.key(TenantKey::Erased(key))).is_some()
     }

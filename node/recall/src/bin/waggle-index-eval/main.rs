@@ -23,7 +23,7 @@ use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::Confidence;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::Vector;
-use waggle_recall::index::{Document, Filter, IndexQuery, Preferences, QueryVector, TenantIndex};
+use waggle_recall::index::{Document, Filter, Focus, IndexQuery, Preferences, QueryVector, TenantIndex};
 use waggle_recall::rank::Tuning;
 
 mod speed;
@@ -122,7 +122,7 @@ fn run(arguments: Vec<String>) -> Result<(), Failure> {
             tuning: &tuning,
         };
         let started = Instant::now();
-        let answer = conversation.index.search(&query);
+        let answer = conversation.index.search(&query, Focus::default());
         searching += started.elapsed();
         let name = |item: &Item| match item {
             Item::Turn(turn) => conversation.turns[u32::from_be_bytes(last_bytes(*turn)) as usize].clone(),

@@ -6,7 +6,7 @@ use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::Confidence;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::Vector;
-use waggle_recall::index::{Document, Filter, IndexQuery, Preferences, QueryVector, TenantIndex};
+use waggle_recall::index::{Document, Filter, Focus, IndexQuery, Preferences, QueryVector, TenantIndex};
 use waggle_recall::rank::Tuning;
 
 const MODEL: &str = "random";
@@ -53,7 +53,7 @@ pub(crate) fn print(documents: u32) {
                         tuning: &tuning,
                     };
                     let started = Instant::now();
-                    std::hint::black_box(index.search(&query));
+                    std::hint::black_box(index.search(&query, Focus::default()));
                     started.elapsed()
                 })
                 .collect();

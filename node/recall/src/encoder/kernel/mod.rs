@@ -26,6 +26,7 @@ use x86::{Avx2, Avx512Bw, Avx512Vnni};
 pub enum Kernel {
     Portable,
     Avx2,
+    Avx512Bw,
     Avx512Vnni,
     Neon,
 }
@@ -41,12 +42,19 @@ pub enum KernelChoice {
 }
 
 impl Kernel {
-    pub const ALL: [Kernel; 4] = [Kernel::Portable, Kernel::Avx2, Kernel::Avx512Vnni, Kernel::Neon];
+    pub const ALL: [Kernel; 5] = [
+        Kernel::Portable,
+        Kernel::Avx2,
+        Kernel::Avx512Bw,
+        Kernel::Avx512Vnni,
+        Kernel::Neon,
+    ];
 
     pub fn as_str(self) -> &'static str {
         match self {
             Kernel::Portable => "portable",
             Kernel::Avx2 => "avx2",
+            Kernel::Avx512Bw => "avx512bw",
             Kernel::Avx512Vnni => "avx512vnni",
             Kernel::Neon => "neon",
         }
@@ -66,7 +74,7 @@ impl fmt::Display for Kernel {
 
 /// The text names no kernel.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("\"{0}\" is no kernel; use detect, portable, avx2, avx512vnni or neon")]
+#[error("\"{0}\" is no kernel; use detect, portable, avx2, avx512bw, avx512vnni or neon")]
 pub struct UnknownKernel(String);
 
 impl FromStr for KernelChoice {
@@ -89,7 +97,7 @@ pub(super) enum Engine {
     Portable(Portable),
     #[cfg(target_arch = "x86_64")]
     Avx2(Avx2),
-    /// The same products at twice the width. It counts as [`Kernel::Avx2`], which is a released enum.
+    /// The same products at twice the width.
     #[cfg(target_arch = "x86_64")]
     Avx512Bw(Avx512Bw),
     #[cfg(target_arch = "x86_64")]
@@ -114,10 +122,9 @@ impl Engine {
         match kernel {
             Kernel::Portable => Some(Engine::Portable(Portable)),
             #[cfg(target_arch = "x86_64")]
-            Kernel::Avx2 => match Avx512Bw::detect() {
-                Some(wide) => Some(Engine::Avx512Bw(wide)),
-                None => Avx2::detect().map(Engine::Avx2),
-            },
+            Kernel::Avx2 => Avx2::detect().map(Engine::Avx2),
+            #[cfg(target_arch = "x86_64")]
+            Kernel::Avx512Bw => Avx512Bw::detect().map(Engine::Avx512Bw),
             #[cfg(target_arch = "x86_64")]
             Kernel::Avx512Vnni => Avx512Vnni::detect().map(Engine::Avx512Vnni),
             #[cfg(target_arch = "aarch64")]
@@ -130,7 +137,9 @@ impl Engine {
         match self {
             Engine::Portable(_) => Kernel::Portable,
             #[cfg(target_arch = "x86_64")]
-            Engine::Avx2(_) | Engine::Avx512Bw(_) => Kernel::Avx2,
+            Engine::Avx2(_) => Kernel::Avx2,
+            #[cfg(target_arch = "x86_64")]
+            Engine::Avx512Bw(_) => Kernel::Avx512Bw,
             #[cfg(target_arch = "x86_64")]
             Engine::Avx512Vnni(_) => Kernel::Avx512Vnni,
             #[cfg(target_arch = "aarch64")]

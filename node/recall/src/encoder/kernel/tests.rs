@@ -76,11 +76,7 @@ fn expected(case: &Case, inputs: usize) -> Vec<i32> {
 }
 
 fn each_engine() -> impl Iterator<Item = Engine> {
-    let chosen = Kernel::ALL.into_iter().filter_map(Engine::for_kernel);
-    // A machine with AVX-512 never chooses the narrow one.
-    #[cfg(target_arch = "x86_64")]
-    let chosen = chosen.chain(Avx512Bw::detect().and(Avx2::detect()).map(Engine::Avx2));
-    chosen
+    Kernel::ALL.into_iter().filter_map(Engine::for_kernel)
 }
 
 #[test]

@@ -108,8 +108,7 @@ fn a_tensor_must_lie_inside_of_the_file_and_fit_its_shape() {
     assert!(tensors.floats("y", &[2]).is_err());
     for offsets in [[0, 12], [8, 0], [0, 4], [usize::MAX, usize::MAX]] {
         let bad = file(entry(offsets), &[0; 8]);
-        let tensors = Tensors::parse(&bad).expect("the table itself is fine");
-        assert!(tensors.floats("x", &[2]).is_err(), "{offsets:?}");
+        assert!(Tensors::parse(&bad).is_err(), "{offsets:?}");
     }
     assert!(Tensors::parse(&[255; 8]).is_err());
     assert!(Tensors::parse(&[0; 3]).is_err());

@@ -7,8 +7,8 @@ fn pool(threads: usize, queue_texts_max: usize) -> EncoderPool {
     EncoderPool::start(encoder, threads, queue_texts_max)
 }
 
-fn texts(count: usize, text: &str) -> Vec<String> {
-    (0..count).map(|index| format!("{text} {index}")).collect()
+fn texts(count: usize, text: &str) -> Vec<Divided> {
+    (0..count).map(|index| format!("{text} {index}").into()).collect()
 }
 
 /// Holds the only thread of a pool at its next text for as long as the guard lives.
@@ -20,12 +20,16 @@ fn stall(pool: &EncoderPool) -> impl Sized + '_ {
 fn a_batch_comes_back_in_order_whatever_thread_did_it() {
     let pool = pool(2, 100);
     let batch = texts(9, "the ferry comes in at");
-    let alone: Vec<Embedding> = batch.iter().map(|text| pool.encoder().embed(text)).collect();
-    let receiver = pool.submit(Priority::Write, batch).expect("there is room");
+    let alone = Vec::from_iter((0..9).map(|index| pool.encoder().embed(&format!("the ferry comes in at {index}"))));
+    let receiver = pool
+        .submit(&Flow::default(), Priority::Write, batch)
+        .expect("there is room");
     assert_eq!(receiver.wait_blocking(), Ok(alone));
     assert_eq!(pool.queue_length(), 0);
-    assert_eq!(pool.estimated_wait(0), Duration::ZERO);
-    let empty = pool.submit(Priority::Query, Vec::new()).expect("there is room");
+    assert_eq!(pool.estimated_wait(&Flow::default(), 0), Duration::ZERO);
+    let empty = pool
+        .submit(&Flow::default(), Priority::Query, Vec::new())
+        .expect("there is room");
     assert_eq!(empty.wait_blocking(), Ok(Vec::new()));
 }
 
@@ -85,22 +89,24 @@ fn a_flood_leaves_others_room_and_time_for_their_vectors() {
     let noisy = Flow::new("a", "x");
     let quiet = Flow::new("a", "y");
     let _flood = pool
-        .submit_for(&noisy, Priority::Query, texts(60, "ferry"))
+        .submit(&noisy, Priority::Query, texts(60, "ferry"))
         .expect("there is room");
-    assert!(pool.submit_for(&noisy, Priority::Query, texts(1, "ferry")).is_err());
-    assert!(10 * pool.estimated_wait_for(&quiet, 5) < pool.estimated_wait_for(&noisy, 5));
-    assert!(pool.submit_for(&quiet, Priority::Write, texts(1, "tug")).is_ok());
+    assert!(pool.submit(&noisy, Priority::Query, texts(1, "ferry")).is_err());
+    assert!(10 * pool.estimated_wait(&quiet, 5) < pool.estimated_wait(&noisy, 5));
+    assert!(pool.submit(&quiet, Priority::Write, texts(1, "tug")).is_ok());
 }
 
 #[test]
 fn a_full_queue_refuses_the_whole_batch_and_says_how_full_it_is() {
     let pool = pool(1, 4);
     let stalled = stall(&pool);
-    let first = pool.submit(Priority::Write, texts(3, "first")).expect("there is room");
-    let before = pool.estimated_wait(0);
+    let first = pool
+        .submit(&Flow::default(), Priority::Write, texts(3, "first"))
+        .expect("there is room");
+    let before = pool.estimated_wait(&Flow::default(), 0);
     assert!(before > Duration::ZERO);
-    assert!(pool.estimated_wait(40) > before);
-    let refused = pool.submit(Priority::Query, texts(4, "second"));
+    assert!(pool.estimated_wait(&Flow::default(), 40) > before);
+    let refused = pool.submit(&Flow::default(), Priority::Query, texts(4, "second"));
     let refused = refused.expect_err("three or two wait already");
     assert_eq!((refused.refused, refused.queue_texts_max), (4, 4));
     assert!((2..=3).contains(&refused.waiting));
@@ -112,12 +118,16 @@ fn a_full_queue_refuses_the_whole_batch_and_says_how_full_it_is() {
 fn shutdown_answers_those_who_wait_and_those_who_come_later() {
     let pool = pool(1, 100);
     let stalled = stall(&pool);
-    let waiting = pool.submit(Priority::Write, texts(50, "text")).expect("there is room");
+    let waiting = pool
+        .submit(&Flow::default(), Priority::Write, texts(50, "text"))
+        .expect("there is room");
     pool.0.close();
     drop(stalled);
     pool.shutdown();
     assert_eq!(waiting.wait_blocking(), Err(PoolStopped));
-    let late = pool.submit(Priority::Query, texts(1, "late")).expect("nothing is full");
+    let late = pool
+        .submit(&Flow::default(), Priority::Query, texts(1, "late"))
+        .expect("nothing is full");
     assert_eq!(late.wait_blocking(), Err(PoolStopped));
     assert_eq!(pool.queue_length(), 0);
     pool.shutdown();
@@ -128,7 +138,7 @@ fn a_receiver_that_went_away_costs_no_encoding() {
     let pool = pool(1, 100);
     let stalled = stall(&pool);
     let gone = pool
-        .submit(Priority::Write, texts(50, "nobody wants this"))
+        .submit(&Flow::default(), Priority::Write, texts(50, "nobody wants this"))
         .expect("there is room");
     let last = pool
         .0
@@ -143,7 +153,7 @@ fn a_receiver_that_went_away_costs_no_encoding() {
     drop(gone);
     drop(stalled);
     let next = pool
-        .submit(Priority::Write, texts(1, "but this"))
+        .submit(&Flow::default(), Priority::Write, texts(1, "but this"))
         .expect("there is room");
     assert_eq!(next.wait_blocking().map(|done| done.len()), Ok(1));
     // At most the text that was in hand when the receiver went.

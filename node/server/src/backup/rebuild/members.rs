@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use waggle_domain::apply::restore;
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::governance::members::Entries;
@@ -29,7 +28,6 @@ impl Rebuild {
 
     /// Adds the restrictions of later backups, and suspends all members unless they are the last known ones. Returns the tenant
     /// and name of each suspended project. It may be repeated.
-    #[doc(hidden)]
     pub fn settle_members(&mut self) -> Result<Vec<(TenantId, String)>, RebuildError> {
         let stored = self.database.read(ShardId::META, typed::policies)?;
         let mut tenants = BTreeSet::from_iter(self.later_projects.keys().cloned());
@@ -78,16 +76,6 @@ impl Rebuild {
                 Key::Shard(ShardKey::Policy(tenant.clone())),
                 Row::Policy(policy.clone()),
             );
-            // An earlier release would ignore the members. Each shard takes up the format as it does after an upgrade.
-            let needed = if Projects::need_format_9(&policy) {
-                FormatVersion::NINTH
-            } else {
-                FormatVersion::EIGHTH
-            };
-            if self.placement.format < needed {
-                self.placement.format = needed;
-                meta.put(Key::Shard(ShardKey::Placement), Row::Placement(self.placement.clone()));
-            }
             meta.commit(&self.applied_state)?;
             let mut data = self.database.transaction(shard);
             restore::load(&mut data, Key::Tenant(tenant, TenantKey::Policy), Row::Policy(policy));

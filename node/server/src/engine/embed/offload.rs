@@ -106,7 +106,7 @@ impl Assignment<'_> {
         } else {
             DOUBLINGS_MAX.min(load.failures + 1)
         };
-        // A node of the previous release knows no passages, and returns too few.
+        // A busy node returns none.
         let embeddings = embeddings.filter(|embeddings| embeddings.len() == self.texts);
         let outcome = match (&embeddings, load.failures) {
             (Some(_), _) => "ok",

@@ -1,7 +1,6 @@
 //! The vector of an item: one row for its whole text, then one for each passage of a long memory or each sentence of a
 //! user's message.
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::kind::Role;
 use waggle_domain::graph::memory::{Vector, VectorDraft};
 use waggle_domain::graph::transcript::Turn;
@@ -9,10 +8,6 @@ use waggle_recall::encoder::Divided;
 use waggle_recall::encoder::passages::{passages, sentences};
 
 use crate::call::Call;
-use crate::engine::Engine;
-
-/// A node of format 1 would not index a vector with several rows.
-const MIN_FORMAT: FormatVersion = FormatVersion::SECOND;
 
 /// The text that stands for a memory's meaning.
 pub(crate) fn meaning_of(label: &str, content: &str) -> String {
@@ -31,18 +26,16 @@ pub(crate) fn lacks_sentences(turn: &Turn, vector: &Vector) -> bool {
 }
 
 /// What is embedded of a memory.
-pub(crate) fn of_memory(engine: &Engine, label: &str, content: &str) -> Divided {
+pub(crate) fn of_memory(label: &str, content: &str) -> Divided {
     let mut own = Divided::from(content.to_owned());
-    if engine.require_format(MIN_FORMAT).is_ok() {
-        own.passages = passages(content);
-    }
+    own.passages = passages(content);
     own.after(meaning_of(label, content).strip_suffix(content).unwrap_or_default())
 }
 
 /// The texts to embed of a turn, in the order of the rows. Each sentence takes a pass, because a preference is often one of many.
-pub(crate) fn turn_texts(engine: &Engine, role: Role, text: &str) -> Vec<String> {
+pub(crate) fn turn_texts(role: Role, text: &str) -> Vec<String> {
     let mut texts = vec![waggle_domain::graph::episode::without_recalled(text).to_owned()];
-    if role == Role::User && engine.require_format(MIN_FORMAT).is_ok() {
+    if role == Role::User {
         texts.extend(sentences(text).into_iter().map(|range| text[range].to_owned()));
     }
     texts
@@ -51,7 +44,7 @@ pub(crate) fn turn_texts(engine: &Engine, role: Role, text: &str) -> Vec<String>
 /// The vector to store with a memory, and the one to find similar memories with. They differ when there is time for the
 /// whole text but not for its passages.
 pub(crate) async fn for_write(call: &Call, label: &str, content: &str) -> (VectorDraft, VectorDraft) {
-    let text = of_memory(&call.engine, label, content);
+    let text = of_memory(label, content);
     let stored = embed_rows(call, &text).await;
     if stored == VectorDraft::Pending && !text.passages.is_empty() {
         return (stored, embed_rows(call, &text.text.into()).await);

@@ -44,10 +44,6 @@ impl Scan for PartScan<'_> {
         super::stored::open(self, tenant, bytes_max)
     }
 
-    fn scan(&self, tenant: &TenantId, add: &(dyn Fn(&[Document]) -> bool + Sync)) -> Result<bool, Fault> {
-        self.scan_summarized(tenant, &|documents, _| add(documents))
-    }
-
     fn summaries(&self, tenant: &TenantId, documents: &[Document]) -> Summaries {
         // That index only lists by time.
         if *self.part == Part::listing() {
@@ -57,11 +53,7 @@ impl Scan for PartScan<'_> {
     }
 
     /// Every memory, then the turns from the newest back, while there is room.
-    fn scan_summarized(
-        &self,
-        tenant: &TenantId,
-        add: &(dyn Fn(&[Document], Summaries) -> bool + Sync),
-    ) -> Result<bool, Fault> {
+    fn scan(&self, tenant: &TenantId, add: &(dyn Fn(&[Document], Summaries) -> bool + Sync)) -> Result<bool, Fault> {
         let database = &self.engine.database;
         let mut items = database.read(self.shard, |tables| items_of(tables, tenant, self.part))?;
         items.sort_unstable_by_key(|item| (matches!(item, Item::Turn(_)), std::cmp::Reverse(*item)));

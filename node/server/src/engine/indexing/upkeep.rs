@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{Item, TenantId};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_recall::cache::{Home, Part, Scan as _};
@@ -88,17 +87,12 @@ fn size_of(rows: TenantRows<'_>, part: &Part) -> u64 {
 }
 
 impl Engine {
-    /// An earlier release would not erase the files.
-    pub(crate) fn stores_indexes(&self, rows: TenantRows<'_>) -> bool {
-        rows.format() >= FormatVersion::SIXTH && self.divides(rows)
-    }
-
     /// Does a bounded part of what is due for a tenant. Returns whether more is due.
     pub(crate) fn keep_indexes(&self, home: &Home, step: Step, is_cancelled: &dyn Fn() -> bool) -> Result<bool, Fault> {
         let (mut build, Home { shard, tenant }) = (self.stored.writer.lock(), home);
         if !self
             .database
-            .read(*shard, |tables| self.stores_indexes(TenantRows::new(tables, tenant)))?
+            .read(*shard, |tables| self.divides(TenantRows::new(tables, tenant)))?
         {
             return self.database.untrack(*shard, tenant).map(|()| false);
         }
@@ -328,7 +322,7 @@ impl<'a> Upkeep<'a> {
                         .map_err(interrupted)?,
                 )?,
             };
-            index.build_summarized(&mut missing, &mut read, &summarize)?;
+            index.build(&mut missing, &mut read, &summarize)?;
             if index.is_complete() {
                 tracing::info!(%tenant, segments = index.files().count(), "stored a recall index");
             }
@@ -340,7 +334,7 @@ impl<'a> Upkeep<'a> {
             return Ok(());
         }
         if has_room {
-            index.flush_summarized(&mut read, &summarize)
+            index.flush(&mut read, &summarize)
         } else {
             Ok(())
         }

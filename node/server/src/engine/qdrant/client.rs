@@ -72,8 +72,9 @@ impl Client {
             .timeout(REQUEST_TIMEOUT)
             .connect_timeout(SEARCH_TIMEOUT);
         if let Some(path) = api_key_file {
-            let text = std::fs::read_to_string(path).map_err(|error| format!("read {}: {error}", path.display()))?;
-            let key = text.trim_start_matches('\u{feff}').trim();
+            let text = waggle_config::identity::read_text(path)
+                .map_err(|error| format!("read {}: {error}", path.display()))?;
+            let key = text.trim();
             if key.is_empty() || !key.bytes().all(|byte| byte.is_ascii_graphic()) {
                 return Err(format!("{} must hold one API key in ASCII", path.display()));
             }

@@ -1,6 +1,5 @@
 //! At the invited site: shows and checks the terms that an invitation offers.
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::federation::{OfficeRole, Peer, Rules, Share, Sharing};
 use waggle_domain::governance::projects::List;
@@ -98,11 +97,6 @@ impl Site {
                 Some(main) => {
                     format!("this site follows the projects of {main}, so later changes at {peer} do not apply here")
                 }
-                None if self.engine.require_format(FormatVersion::NINTH).is_err() => {
-                    format!(
-                        "later changes to projects at {peer} apply here only if you accept again with data format 9"
-                    )
-                }
                 None => {
                     agreement.role = Some(OfficeRole::Main);
                     format!(
@@ -116,7 +110,6 @@ impl Site {
     }
 
     pub(super) async fn check_terms(&self, terms: &Terms, without_names: bool) -> Result<Agreement, CallError> {
-        self.engine.require_format(FormatVersion::SEVENTH)?;
         if !(1..=PATTERNS_MAX).contains(&(terms.rules.len() + terms.further_rules.len())) {
             return Err(CallError::invalid(
                 "patterns",
@@ -126,12 +119,8 @@ impl Site {
             ));
         }
         let mut rules = Rules::new();
-        let mut warnings = Vec::new();
         for rule in terms.rules.iter().chain(&terms.further_rules) {
-            pattern_of(&rule.pattern)?;
-            let Ok(pattern) = self.usable(&rule.pattern).map_err(|warning| warnings.push(warning)) else {
-                continue;
-            };
+            let pattern = pattern_of(&rule.pattern)?;
             rules.insert(
                 pattern,
                 Share {
@@ -160,7 +149,7 @@ impl Site {
             tenant,
             rules,
             without_names,
-            warnings,
+            warnings: Vec::new(),
             role: None,
             withdraws_offer: false,
             protects_read_only: false,

@@ -2,7 +2,6 @@
 
 use std::cell::Cell;
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::kind::{Origin, Relationship};
 use waggle_domain::base::scope::{Scope, namespace_of};
@@ -11,7 +10,7 @@ use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::command::{Command, Remember};
 use waggle_domain::state::curation::{
-    Curate, CurateNotes, CuratedLink, NoteChange, OPERATIONS_MAX, TRAP, is_curated, is_extracted,
+    Curate, CurateNotes, CuratedLink, NoteChange, OPERATIONS_MAX, is_curated, is_extracted,
 };
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -41,10 +40,6 @@ pub(super) async fn apply(call: &Call, request: Apply) -> Result<CurationReply, 
         (request.from, request.to),
         request.dry_run,
     );
-    let changes_notes = request.confirm.len() + request.demote.len() + request.retire_notes.len() > 0;
-    if changes_notes || request.add.iter().any(|add| add.demoted || add.tag == TRAP) {
-        call.engine.require_format(FormatVersion::FOURTH)?;
-    }
     let place = scope.clone();
     let session = call.read_few(move |_, rows| session_of(rows, &place)).await?;
     if to < from || to > session.turn_count || to - from > POSITIONS_MAX {
@@ -102,7 +97,7 @@ pub(super) async fn apply(call: &Call, request: Apply) -> Result<CurationReply, 
     {
         hold(call, command).await?
     } else {
-        call.propose(in_active_format(call, command)).await?.outcome
+        call.propose(Command::CurateNotes(Box::new(command))).await?.outcome
     };
     match outcome {
         Outcome::Remembered(done) => {
@@ -114,13 +109,6 @@ pub(super) async fn apply(call: &Call, request: Apply) -> Result<CurationReply, 
         _ => return Err(CallError::halted("curate", &"the outcome is of another command")),
     }
     Ok(reply)
-}
-
-fn in_active_format(call: &Call, command: CurateNotes) -> Command {
-    match call.engine.require_format(FormatVersion::FOURTH) {
-        Ok(_) => Command::CurateNotes(Box::new(command)),
-        Err(_) => Command::Curate(Box::new(command.curate)),
-    }
 }
 
 /// The turns count as curated once their operations wait for approval, or each run would send them to the model again.
@@ -138,7 +126,7 @@ async fn hold(call: &Call, mut command: CurateNotes) -> Result<Outcome, CallErro
         return Ok(advanced.outcome);
     }
     progress.progress = command.curate.progress.take().map(|(from, to)| (to, from));
-    let held = call.propose(in_active_format(call, command)).await;
+    let held = call.propose(Command::CurateNotes(Box::new(command))).await;
     if held.as_ref().is_err_and(|error| !error.is_pending_approval()) {
         unrequested.propose(Command::Curate(Box::new(progress))).await?;
     }
@@ -250,8 +238,7 @@ fn check(rows: TenantRows<'_>, scope: Scope, request: &Apply, page: &Page, now: 
                 .and(retirement(&sources, note, given))
                 .map(|evidence| {
                     let turn = evidence.span.and_then(|span| turns.get(span.turn as usize));
-                    turn.filter(|_| rows.format() >= FormatVersion::FIFTH)
-                        .map_or(NoteChange::Retire, |turn| NoteChange::RetireBy(turn.id))
+                    turn.map_or(NoteChange::Retire, |turn| NoteChange::RetireBy(turn.id))
                 })
         });
     }

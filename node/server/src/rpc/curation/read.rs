@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::base::kind::{Kind, Role};
 use waggle_domain::base::scope::{Scope, name_key};
@@ -84,7 +83,7 @@ pub(super) fn pending(rows: TenantRows<'_>, filter: &Pending, now: Millis) -> Re
 pub(super) async fn next_turns(call: &Call, request: Read) -> Result<CurationReply, CallError> {
     let scope = wire::scope_of(request.scope)?;
     let place = scope.clone();
-    let notes = request.notes && call.engine.require_format(FormatVersion::FOURTH).is_ok();
+    let notes = request.notes;
     let (mut reply, earlier, turns) = call
         .read(move |_, rows| select(rows, &place, request.from, notes))
         .await?;
@@ -168,7 +167,9 @@ pub(super) async fn next_turns(call: &Call, request: Read) -> Result<CurationRep
 
 /// The project's page, without the lines that belong to the whole tenant.
 pub(super) fn page_of(engine: &Engine, rows: TenantRows<'_>, shard: ShardId, scope: &Scope) -> Result<Page, CallError> {
-    let mut page = with_project(engine, rows, shard, scope, |source, whole| page(source, &whole))?;
+    let mut page = with_project(engine, rows, shard, scope, |source, whole| {
+        page(source, &whole, "", true)
+    })?;
     page.lines
         .retain(|line| line.scope.project_key() == scope.project_key());
     Ok(page)

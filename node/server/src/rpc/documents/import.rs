@@ -31,7 +31,7 @@ pub(in crate::rpc) async fn handle(
     mut request: ImportPagesRequest,
 ) -> Result<ImportPagesReply, CallError> {
     let call = Call::new(engine, request.context.take())?;
-    let source = super::source_of(&call, request.source.take())?;
+    let source = super::source_of(request.source.take())?;
     if !source.is_named() && source.folder.is_empty() && !request.only_screens {
         return Err(CallError::invalid("source", "give a source's name, or a folder"));
     }

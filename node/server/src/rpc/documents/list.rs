@@ -21,7 +21,7 @@ pub(in crate::rpc) async fn handle(
     mut request: ListSourcesRequest,
 ) -> Result<ListSourcesReply, CallError> {
     let call = Call::new(engine, request.context.take())?;
-    let source = super::source_of(&call, request.source.take())?;
+    let source = super::source_of(request.source.take())?;
     call.linearize().await?;
     let lists_all = request.lists_pages && request.page.is_none() && request.path.is_empty() && !request.is_sample;
     let mut reply = list(&call, source.clone(), request).await?;

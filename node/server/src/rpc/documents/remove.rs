@@ -14,7 +14,7 @@ pub(in crate::rpc) async fn handle(
     request: RemovePagesRequest,
 ) -> Result<RemovePagesReply, CallError> {
     let call = Call::new(engine, request.context)?;
-    let source = super::source_of(&call, request.source)?;
+    let source = super::source_of(request.source)?;
     let _lock = super::begin_write(&call, &source).await?;
     super::require_reading(&call, &source).await?;
     let commands = call.read(move |_, rows| Ok(removals(rows, &Inventory::sections_of(rows, &source, &request.pages))));

@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::owner::person_of;
 use waggle_domain::cluster::unit::Unit;
@@ -45,9 +44,6 @@ pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<Erase
         .read_few(|_, rows| Ok(rows.project_settings().list().to_stored()))
         .await?;
     let selection = Arc::new(Selection::parse(caller, &request, &list)?);
-    if selection.project().is_some() {
-        caller.engine.require_format(FormatVersion::FOURTH)?;
-    }
     let call = &selection::authorize(caller, &selection, &request).await?;
     let project = selection.project().map(str::to_owned);
     let selection = match project.clone() {
@@ -114,9 +110,7 @@ pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<Erase
         reply
             .review
             .retain(|id| !found.removed.iter().any(|gone| gone.bytes() == id.as_slice()));
-        if call.engine.require_format(FormatVersion::THIRD).is_err() {
-            crate::legacy::erasure::spare_merges(&mut targets);
-        } else if let Some(id) = selection.memory() {
+        if let Some(id) = selection.memory() {
             // It was deleted before, and now must not be brought back.
             if !targets.contains(&Target::Memory(id)) {
                 targets.push(Target::Memory(id));
@@ -201,7 +195,7 @@ fn scan(
             }
         };
         found.read_remainders(rows, &crate::rpc::statements::of_remainder);
-        if let Some(keyed) = keyed.filter(|_| next.is_none() && rows.format() >= FormatVersion::FIFTH) {
+        if let Some(keyed) = keyed.filter(|_| next.is_none()) {
             found.targets.extend(search.records(rows, keyed));
         }
         Ok((found, next))

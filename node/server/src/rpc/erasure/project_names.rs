@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::owner::person_of;
 use waggle_domain::governance::erasure::record::Name;
 use waggle_domain::governance::erasure::{ProjectName, Target};
@@ -14,17 +13,17 @@ use waggle_domain::state::tables::{Row, TenantKey};
 /// The projects below one person's own that one erasure takes.
 const PERSONAL_MAX: usize = 10_000;
 
-/// `.personal/ID/*` selects all projects below that person's own. Nobody else can list their names. From format 5.
-fn start_of<'a>(rows: TenantRows<'_>, selected: &'a str) -> Option<&'a str> {
+/// `.personal/ID/*` selects all projects below that person's own. Nobody else can list their names.
+fn start_of(selected: &str) -> Option<&str> {
     let start = selected
         .strip_suffix('*')
         .filter(|start| start.ends_with('/') && start.matches('/').count() == 2);
-    start.filter(|_| person_of(selected).is_some() && rows.format() >= FormatVersion::FIFTH)
+    start.filter(|_| person_of(selected).is_some())
 }
 
 /// The keys of the projects that a selector names. A repository goes under all its names.
 pub(super) fn keys(rows: TenantRows<'_>, selected: &str) -> BTreeSet<String> {
-    let below = start_of(rows, selected).into_iter().flat_map(|start| {
+    let below = start_of(selected).into_iter().flat_map(|start| {
         rows.project_keys(start, PERSONAL_MAX)
             .into_iter()
             .take_while(move |key| key.starts_with(start))
@@ -57,12 +56,11 @@ impl<'a> ProjectNames<'a> {
 
     /// The name of a person's own project is an opaque ID. Those below it name folders.
     fn is_erased(&self, key: &str) -> bool {
-        self.selected
-            .is_some_and(|selected| match start_of(self.rows, selected) {
-                Some(start) => key.starts_with(start),
-                None if person_of(selected).is_none() => key == selected || self.names.iter().any(|name| name == key),
-                None => key == selected && key.matches('/').count() > 1 && self.rows.format() >= FormatVersion::FIFTH,
-            })
+        self.selected.is_some_and(|selected| match start_of(selected) {
+            Some(start) => key.starts_with(start),
+            None if person_of(selected).is_none() => key == selected || self.names.iter().any(|name| name == key),
+            None => key == selected && key.matches('/').count() > 1,
+        })
     }
 
     fn entry(&mut self, key: String) -> Option<&mut ProjectName> {
@@ -105,7 +103,7 @@ impl<'a> ProjectNames<'a> {
             self.entry(key);
         }
         // The scan has recorded no project that was cleared earlier, and a restore needs the time of its erasure.
-        let records = keyed.filter(|_| start_of(self.rows, selected).is_some()).map(|keyed| {
+        let records = keyed.filter(|_| start_of(selected).is_some()).map(|keyed| {
             Search::Names(self.found.keys().cloned().map(Name::Project).collect()).records(self.rows, keyed)
         });
         records

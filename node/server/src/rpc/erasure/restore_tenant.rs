@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{ErasedId, MemoryId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::extension;
@@ -30,7 +29,6 @@ const LIVE_MAX: usize = 4_000;
 const ERASURES_MAX: usize = 5_000;
 
 pub(super) async fn handle(call: &Call, request: RestoreTenantRequest) -> Result<RestoreTenantReply, CallError> {
-    call.engine.require_format(FormatVersion::FOURTH)?;
     let (list, keeps_later, action) = (request.list, request.keeps_later, request.action());
     let (step, mut reply) = match action {
         Action::Status => (None, RestoreTenantReply::default()),

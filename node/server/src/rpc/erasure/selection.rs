@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use regex::Regex;
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::owner::{is_end_user, person_of};
 use waggle_domain::base::removal_flag::RemovalFlag;
@@ -143,7 +142,6 @@ pub(super) async fn authorize(caller: &Call, selection: &Selection, request: &Er
     let call = caller.with_access(ReadAccess::WholeTenant);
     if let (true, Some(Name::Session { id, .. })) = (request.own, selection.name().cloned()) {
         let named = selection.projects_of_session();
-        call.engine.require_format(FormatVersion::FIFTH)?;
         // Every erasure makes the nodes scrub their files, so a mistyped ID must not start one.
         let (author, missing) = (
             call.clone(),

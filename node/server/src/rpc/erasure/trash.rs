@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{ErasedId, TurnId};
 use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::approval::Review;
@@ -86,7 +85,6 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TrashRequest) -> Resul
     {
         call = call.with_access(ReadAccess::Upkeep);
     }
-    engine.require_format(FormatVersion::FOURTH)?;
     call.linearize().await?;
     let (caller, asked) = (call.clone(), request.clone());
     let (chosen, mut reply) = call
@@ -185,7 +183,6 @@ pub(in crate::rpc) async fn mask(call: &Call, ids: Vec<ErasedId>) -> Result<(), 
     });
     let (erasures, changed) = read.await?;
     for item in changed {
-        call.engine.require_format(FormatVersion::FIFTH)?;
         call.propose(command(
             &call.tenant,
             RecoveryStep::Mask {

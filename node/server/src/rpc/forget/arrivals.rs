@@ -17,7 +17,7 @@ use waggle_recall::turns::exchange;
 use super::compare::Statements;
 use super::plan::{Plan, statements_of};
 use super::rules::{Exchange, Message, Rules, Timing};
-use super::{RECENT, owner, stores_spans};
+use super::{RECENT, owner};
 use crate::call::{Call, ReadAccess};
 use crate::engine::watches::{NextChat, Watch, WholeExchanges};
 use crate::error::CallError;
@@ -178,9 +178,6 @@ pub(in crate::rpc) async fn before_episodes(
 
 /// Whether the caller has any watch. Without one, no episode needs [`after_episode`].
 pub(in crate::rpc) async fn is_watched(call: &Call) -> Result<bool, CallError> {
-    if !stores_spans(call) {
-        return Ok(false);
-    }
     let owner = owner(call);
     if !call.engine.watches.of(&call.tenant, owner).is_empty() {
         return Ok(true);
@@ -268,9 +265,6 @@ async fn compare(
 
 /// The caller's watches of a period. Those that an earlier leader began have lost their quotes, and are read from the tenant's rows.
 async fn watches_in(call: &Call, period: Range<Millis>) -> Result<Vec<Watch>, CallError> {
-    if !stores_spans(call) {
-        return Ok(Vec::new());
-    }
     let owner = owner(call);
     let in_memory = call.engine.watches.of(&call.tenant, owner);
     let all = call.with_access(ReadAccess::WholeTenant);

@@ -7,7 +7,7 @@ use waggle_domain::state::forget::WatchChange;
 use super::plan::{Plan, statements_of};
 use super::recorded::own_exchanges;
 use super::rules::{Rules, Timing};
-use super::{RECENT, owner, search_texts, stores_spans};
+use super::{RECENT, owner, search_texts};
 use crate::call::{Call, ReadAccess};
 use crate::engine::watches::{NextChat, Watch, WholeExchanges};
 use crate::error::CallError;
@@ -29,9 +29,6 @@ pub(in crate::rpc) async fn after_note(
     request: Option<&str>,
 ) -> Result<Privacy, CallError> {
     let mut privacy = Privacy::default();
-    if !stores_spans(call) {
-        return Ok(privacy);
-    }
     let access = WriteAccess::of(call).await?;
     // Everybody reads what has no project.
     if !access.would_expose(project, "") {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use waggle_domain::base::id::Item;
 use waggle_domain::base::time::Millis;
-use waggle_recall::index::{Filter, IndexQuery, Items, Preferences, StateFilter};
+use waggle_recall::index::{Filter, Focus, IndexQuery, Items, Preferences, StateFilter};
 use waggle_recall::turns::exchange;
 
 use super::rules::Exchange;
@@ -78,7 +78,11 @@ async fn search(call: &Call, texts: Vec<String>) -> Result<Vec<Recorded>, CallEr
                 explain: false,
                 tuning: &engine.tuning,
             };
-            let answer = index.read().search_permitted(&query, rows.permissions());
+            let focus = Focus {
+                permissions: rows.permissions(),
+                ..Focus::default()
+            };
+            let answer = index.read().search(&query, focus);
             let wanted = all.len() + EXCHANGES_MAX;
             for hit in answer.hits.iter().chain(&answer.closest) {
                 let Item::Turn(id) = hit.item else { continue };

@@ -1,17 +1,16 @@
 //! Changes and reads the people of a tenant.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{Principal, TenantId};
 use waggle_domain::base::owner::PersonId;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::cluster::meta::{ApiKey, ShardId};
 use waggle_domain::cluster::people::{ChangePeople, KeyOwner, PeopleChange, Person, PersonKind};
 use waggle_domain::cluster::sign_in::SignInRecord;
+use waggle_domain::governance::audit::CLUSTER_TENANT;
 use waggle_domain::governance::members::Member;
-use waggle_domain::governance::projects::{PolicyView, Projects};
+use waggle_domain::governance::projects::PolicyView;
 use waggle_domain::query::people::People;
 use waggle_domain::state::command::Command;
 use waggle_domain::state::tables::{Key, ReadTables, ShardKey, typed};
@@ -48,6 +47,9 @@ pub(super) async fn handle(calls: &MetaCalls, request: PeopleRequest) -> Result<
             .await?;
     }
     if request.sharing {
+        // Until this replica has been raised too, it has neither people nor lists.
+        let format = engine.few_rows(ShardId::META, |_, tables| typed::format(tables));
+        crate::migrate::raise::require_served(format.await?)?;
         Box::pin(calls.site.list_projects_in_use(&tenant)).await?;
     }
     calls
@@ -124,15 +126,7 @@ fn read(people: People<'_>, request: PeopleRequest) -> PeopleReply {
 }
 
 fn sharing(tables: &dyn ReadTables, tenant: &TenantId, request: &PeopleRequest) -> wire::Sharing {
-    let mut view = tables.policy_view(&Key::Shard(ShardKey::Policy(tenant.clone())));
-    if typed::format(tables) < FormatVersion::FIFTH {
-        view = Arc::new(PolicyView {
-            settings: view.settings.clone(),
-            projects: Arc::new(Projects::all_shared()),
-            digest: 1,
-            has_list: false,
-        });
-    }
+    let view = tables.policy_view(&Key::Shard(ShardKey::Policy(tenant.clone())));
     let policies = &view.settings;
     let mut names = BTreeSet::new();
     let people = People::new(tables, tenant).after("", NAMES_COMPARED_MAX).into_iter();
@@ -171,20 +165,8 @@ fn projects(view: &PolicyView, request: &PeopleRequest) -> wire::Sharing {
     } else {
         &view.projects.without_members()
     };
-    if request.known_projects.is_some() {
-        reply.project_settings = Some(wire::EditedProjects::pack(projects));
-        return reply;
-    }
-    // A gateway of an earlier release gets the settings that it knows.
-    let list = projects.list().to_stored();
-    wire::Sharing {
-        projects: projects.entries().iter().map(|(_, entry)| entry.into()).collect(),
-        has_list: true,
-        repositories: list.shared,
-        aliases: list.aliases,
-        descriptions: list.descriptions,
-        ..reply
-    }
+    reply.project_settings = Some(wire::EditedProjects::pack(projects));
+    reply
 }
 
 fn names_nobody(tables: &dyn ReadTables, tenant: &TenantId, terms: &[String]) -> bool {
@@ -271,7 +253,7 @@ fn with_owner(tables: &dyn ReadTables, key: &ApiKey, credentials_max: usize) -> 
     }
 }
 
-/// Before format 4 a new key has no owner, and becomes an unclaimed one with the upgrade.
+/// An operator may need a key while the data waits to be raised. If its format has no people yet, the raise gives that key an owner.
 pub(super) fn create_key(engine: &Engine, key: ApiKey, person: &str, new_kind: u32) -> Result<Command, CallError> {
     let owner = match PersonKind::from_number(new_kind) {
         _ if !person.is_empty() => KeyOwner::Existing(
@@ -279,11 +261,15 @@ pub(super) fn create_key(engine: &Engine, key: ApiKey, person: &str, new_kind: u
                 .parse()
                 .map_err(|why: String| CallError::invalid("person", why))?,
         ),
-        Some(kind) if engine.placement.load().may_use(FormatVersion::FOURTH) => KeyOwner::New(kind),
-        _ => return Ok(Command::CreateKey(key)),
+        Some(kind) => KeyOwner::New(kind),
+        None => return Ok(Command::CreateKey(key)),
     };
-    Ok(Command::ChangePeople(Box::new(ChangePeople {
+    let command = Command::ChangePeople(Box::new(ChangePeople {
         tenant: key.tenant.clone(),
-        change: PeopleChange::CreateKey(key, owner),
-    })))
+        change: PeopleChange::CreateKey(key.clone(), owner),
+    }));
+    if key.tenant.as_str() == CLUSTER_TENANT && !engine.placement.load().may_use(command.min_format()) {
+        return Ok(Command::CreateKey(key));
+    }
+    Ok(command)
 }

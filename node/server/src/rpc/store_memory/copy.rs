@@ -1,7 +1,6 @@
 //! Changes a line's scope. A memory never leaves its project, because permissions, peers and indexes go by that. The line is
 //! therefore stored again with a link to its original, which keeps the evidence and the earlier versions for their readers.
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::owner::person_of;
 use waggle_domain::base::scope::Scope;
@@ -39,7 +38,6 @@ async fn prepare(
     version: u32,
     copy: &mut NewMemory,
 ) -> Result<Option<MemoryId>, CallError> {
-    call.engine.require_format(FormatVersion::SEVENTH)?;
     call.linearize().await?;
     if call.first_outcome().await?.is_some() {
         // The proposal repeats that outcome, and the first attempt may have ended the original.

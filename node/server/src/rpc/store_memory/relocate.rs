@@ -6,7 +6,6 @@
 
 use std::collections::BTreeSet;
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::owner::{is_end_user, person_of};
 use waggle_domain::base::scope::{name_key, namespace_of};
@@ -54,7 +53,6 @@ pub(super) async fn handle(
     project: &str,
     request: &StoreMemoryRequest,
 ) -> Result<StoreMemoryReply, CallError> {
-    call.engine.require_format(FormatVersion::EIGHTH)?;
     call.linearize().await?;
     let id = wire::memory_id("node_id", &request.copy_of)?;
     let access = WriteAccess::of(call).await?;
@@ -109,7 +107,7 @@ pub(super) async fn handle(
     // The state of the trash and of the feed is hidden from a caller who cannot read every project.
     let unfiltered = call.with_access(ReadAccess::WholeTenant);
     let has_peers = unfiltered.read_few(|_, rows| Ok(rows.feed_state().is_some())).await?;
-    let commands = if has_peers && !plan.is_exposed && call.engine.require_format(FormatVersion::NINTH).is_ok() {
+    let commands = if has_peers && !plan.is_exposed {
         vec![recorded_removal(call, &plan, version, is_narrowed)]
     } else {
         removals(call, &plan, version)

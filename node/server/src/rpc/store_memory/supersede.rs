@@ -1,7 +1,6 @@
 //! What a write replaces: the memories that the caller names, and those that it may want to name.
 
 use waggle_config::limits::IDS_PER_CALL_MAX;
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::handle::Handle;
 use waggle_domain::base::id::{Item, LinkId, MemoryId, TurnId};
 use waggle_domain::base::kind::{Kind, Relationship};
@@ -22,7 +21,6 @@ use super::Meaning;
 use crate::call::Call;
 use crate::error::CallError;
 use crate::guards::access::WriteAccess;
-use crate::guards::approvals::refuse_if_held;
 use crate::plan;
 use crate::rpc::lines::{retired_twin, similarity};
 
@@ -181,23 +179,19 @@ pub(super) async fn refuse_if_retired(
     Err(CallError::invalid("supersedes", why))
 }
 
-/// From format 3 on, the write itself closes the memories that it supersedes.
-pub(super) async fn command(call: &Call, remember: Remember, old: &[MemoryId]) -> Result<Command, CallError> {
+/// The write itself closes the memories that it supersedes.
+pub(super) fn command(remember: Remember, old: &[MemoryId]) -> Command {
     if old.is_empty() {
-        return Ok(Command::Remember(Box::new(remember)));
+        return Command::Remember(Box::new(remember));
     }
-    if call.engine.require_format(FormatVersion::THIRD).is_err() {
-        refuse_if_held(call, "supersedes", &remember.scope.project).await?;
-        return Ok(Command::Remember(Box::new(remember)));
-    }
-    Ok(Command::RememberLinked(Box::new(RememberLinked {
+    Command::RememberLinked(Box::new(RememberLinked {
         remember,
         supersedes: old.iter().map(|id| (*id, plan::new_link_id())).collect(),
         turn_links: Vec::new(),
-    })))
+    }))
 }
 
-/// Returns those of `old` that `new` has replaced. What a write left open, before format 3 or across a join, is closed here with further
+/// Returns those of `old` that `new` has replaced. What a write left open across a join is closed here with further
 /// commands; repeating the call completes an interrupted one.
 pub(super) async fn close(call: &Call, new: MemoryId, old: Vec<MemoryId>) -> Result<Vec<Vec<u8>>, CallError> {
     let mut closed = Vec::new();

@@ -131,8 +131,7 @@ impl Import {
     }
 
     fn new(call: Call, head: ImportHead, origin: Origin) -> Result<Self, CallError> {
-        let format = call.engine.placement.load().format;
-        let reader = Reader::new(&head, &call.principal, &call.rights.viewer, format, origin)?;
+        let reader = Reader::new(&head, &call.principal, &call.rights.viewer, origin)?;
         Ok(Self {
             batch: Batch::default(),
             tried: Vec::new(),

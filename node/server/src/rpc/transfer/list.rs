@@ -15,7 +15,7 @@ use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::list_request::{Order, What};
 use waggle_proto::wire::{self, ListReply, ListRequest, ReadPoint, StoredTurn};
-use waggle_recall::index::{Filter, Items, TagFilter, TenantIndex};
+use waggle_recall::index::{Condition, Filter, Items, TagFilter, TenantIndex};
 use waggle_recall::project::Summaries;
 
 use crate::call::Call;
@@ -58,7 +58,8 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ListRequest) -> Result
     };
     let what = request.what();
     let filter = request.filter.clone().unwrap_or_default();
-    let tags = filters::as_tags(&filter.tags, &filter.metadata, &filter.conditions)?;
+    let tags = filters::as_tags(&filter.tags, &filter.metadata);
+    let condition = filters::condition_of(&filter.conditions)?;
     call.linearize().await?;
     let scoped = Scoped::resolve(&call, &scope).await?;
     let shard = call.shard;
@@ -85,7 +86,8 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ListRequest) -> Result
             filters::check_equality(&index.read(), rows, &scope, &filter.metadata, now)?;
         }
         let page = Page {
-            filter: TagFilter::new(&tags),
+            filter: TagFilter::new(&tags, condition.clone()),
+            condition,
             tags,
             rows,
             scoped: &scoped,
@@ -118,6 +120,7 @@ struct Page<'a> {
     request: &'a ListRequest,
     /// The caller's filters, for the index and for rows.
     tags: Vec<String>,
+    condition: Option<Arc<Condition>>,
     filter: TagFilter,
     now: Millis,
 }
@@ -192,6 +195,7 @@ impl Page<'_> {
                 .filter_map(|kind| kind_of(*kind).ok())
                 .collect(),
             tags: self.tags.clone(),
+            condition: self.condition.clone(),
             state: self.also().at(self.now),
             ..Filter::current(self.now)
         };
@@ -208,7 +212,7 @@ impl Page<'_> {
         } else {
             &self.request.authors
         };
-        let found = index.read().by_time_of(
+        let found = index.read().by_time(
             authors,
             (&filter, self.rows.permissions()),
             newest_first,

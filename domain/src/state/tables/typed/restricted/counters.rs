@@ -82,7 +82,6 @@ impl Restricted<'_> {
 
 impl Counters {
     /// The sum over some projects.
-    #[doc(hidden)]
     pub fn of_all(projects: &[Project]) -> Self {
         combine(Self::default(), projects, u64::saturating_add)
     }

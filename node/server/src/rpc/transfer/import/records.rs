@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{ErasedId, MemoryId, Principal};
 use waggle_domain::base::owner::{end_user_prefix, person_of};
 use waggle_domain::base::scope::{Scope, name_key};
@@ -69,8 +68,6 @@ pub(super) struct Reader {
     is_per_user: bool,
     /// No project was chosen for the file, so each of its projects must be listed.
     needs_listing: bool,
-    /// The cluster's. A shard has it only from its first write on.
-    format: FormatVersion,
 }
 
 /// Records with their sizes.
@@ -88,7 +85,6 @@ impl Reader {
         head: &ImportHead,
         importer: &Principal,
         viewer: &Arc<Viewer>,
-        format: FormatVersion,
         origin: Origin,
     ) -> Result<Self, CallError> {
         if let Some(project) = &head.project
@@ -129,11 +125,7 @@ impl Reader {
             undelete: head.undelete.then(Mutex::default),
             importer: Arc::clone(viewer),
             is_per_user: head.per_user,
-            needs_listing: origin == Origin::File
-                && head.project.is_none()
-                && !viewer.is_privileged
-                && format >= FormatVersion::FIFTH,
-            format,
+            needs_listing: origin == Origin::File && head.project.is_none() && !viewer.is_privileged,
             is_for_all: head.project.as_deref() == Some(""),
         })
     }
@@ -221,7 +213,7 @@ impl Reader {
                 check(&record).map_err(|rejection| named(&record, rejection))?;
             }
             if let Record::Turn(turn, _) = &mut record {
-                keep_for_import(self.format, turn, &deleted_sources, pass.masked() == masked);
+                keep_for_import(turn, &deleted_sources, pass.masked() == masked);
             }
             for record in self.finished(rows, record, has_blanks && pass.masked() == masked)? {
                 let bytes = encode_record(&record).len();

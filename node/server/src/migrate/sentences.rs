@@ -6,7 +6,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::Role;
 use waggle_domain::state::command::{AttachVectors, Command, LateVector};
@@ -30,7 +29,7 @@ impl Job for Sentences {
 
     async fn run(&mut self, round: &mut Round) {
         let (engine, pending) = (&self.0, &self.0.embedder.without_sentences);
-        if engine.require_format(FormatVersion::THIRD).is_err() || !engine.embedder.is_available() {
+        if !engine.embedder.is_available() {
             return;
         }
         pending.lock().retain(|home| engine.shards.get(home.shard).is_some());
@@ -81,7 +80,7 @@ fn page(engine: &Engine, rows: TenantRows<'_>, after: Option<TurnId>) -> (Option
         let turn = rows
             .turn(turn.id)
             .filter(|turn| passages::lacks_sentences(turn, &vector))?;
-        Some((turn.id, passages::turn_texts(engine, turn.role, &turn.text)))
+        Some((turn.id, passages::turn_texts(turn.role, &turn.text)))
     });
     (listed.last().map(|(turn, _)| turn.id), missing.collect())
 }

@@ -1,3 +1,0 @@
-//! What serves only programs that were written against an earlier release.
-
-pub(crate) mod former_tags;
