@@ -95,15 +95,15 @@ impl<'a> Importer<'a> {
         }
     }
 
-    /// Takes out the files that are pages of documents, as their paths and texts. From format 8, the leader imports those.
+    /// Takes out the files that are pages of documents, as their paths and texts. The leader imports those.
     pub fn take_pages(&mut self) -> Vec<(String, String)> {
         let (pages, notes): (Vec<_>, Vec<_>) = std::mem::take(&mut self.notes)
             .into_iter()
             .partition(|note| note.is_document);
         self.notes = notes;
-        let mut texts = std::mem::take(&mut self.page_texts);
+        // The texts of the other files stay, because those are screened for erased text.
         let file = |note: Note| {
-            let text = texts.remove(&note.path).unwrap_or_default();
+            let text = self.page_texts.remove(&note.path).unwrap_or_default();
             (super::original_path(&note.path).to_owned(), text)
         };
         pages.into_iter().map(file).collect()

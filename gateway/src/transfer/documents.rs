@@ -95,8 +95,8 @@ pub(super) async fn with_erased_text(
     }));
     let results = match import(app, caller, call, head, &files).await {
         Ok(reply) => reply.results,
-        // The project can have no documents, the cluster is too old to say, or the import is about to be refused anyway.
-        Err(fault) if fault.status < 429 || fault.status == 501 => Vec::new(),
+        // The project can have no documents, or the import is about to be refused anyway.
+        Err(fault) if fault.status < 429 => Vec::new(),
         Err(fault) => return Err(fault),
     };
     let refused = files

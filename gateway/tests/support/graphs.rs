@@ -118,15 +118,15 @@ impl TransferService for Shared {
         Ok(Response::new(ReceiverStream::new(receiver)))
     }
 
-    /// As nodes of the first releases.
+    /// These tests have one gateway, which reads its own copy.
     async fn keep_file(&self, _: Request<Streaming<FilePiece>>) -> Result<Response<KeepFileReply>, Status> {
-        Err(Status::unimplemented("keep_file"))
+        Ok(Response::new(KeepFileReply::default()))
     }
 
     type ReadFileStream = ReceiverStream<Result<FilePiece, Status>>;
 
     async fn read_file(&self, _: Request<ReadFileRequest>) -> Result<Response<Self::ReadFileStream>, Status> {
-        Err(Status::unimplemented("read_file"))
+        Err(Status::not_found("read_file"))
     }
 
     async fn list(&self, request: Request<ListRequest>) -> Result<Response<ListReply>, Status> {
