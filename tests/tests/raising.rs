@@ -65,8 +65,9 @@ async fn assert_served(fixture: &Fixture, dev: &Dev) -> Result<()> {
 
     let writer = fixture.person(dev, "writer_key")?;
     let stored = writer.store("p", "The second kiln arrives in May").await?;
-    writer.tool("delete_node", json!({"node_id": stored["id"]})).await?;
-    assert_eq!(writer.get("/api/trash", "").await?["items"][0]["id"], stored["id"]);
+    writer.tool("delete_node", json!({"node_id": stored})).await?;
+    let left = writer.get("/api/graph/nodes", "").await?.to_string();
+    assert!(!left.contains("second kiln"), "{left}");
     Ok(())
 }
 
@@ -144,6 +145,18 @@ async fn a_dead_node_holds_the_raise_up_until_it_is_decommissioned() -> Result<(
     let back_up = format!("backup create --config {} --to backups", config.display());
     fixture.run(&cluster.dev, &back_up)?;
 
+    // A token has the nodes' addresses, which differ from the recorded ones.
+    for node in (1..=3).filter(|node| *node != dead) {
+        let address = cluster.dev.ready["nodes"][usize::try_from(node - 1)?]["addr"]
+            .as_str()
+            .context("an address")?;
+        eventually(async || {
+            let listed = Operator::of_cluster(&cluster.dev)?.run("nodes list").await?.to_string();
+            ensure!(listed.contains(address), "{listed}");
+            Ok(())
+        })
+        .await?;
+    }
     // The new node replays the log of format 3, and then the raise.
     let token = cluster.post("/api/admin/join-tokens", &json!({})).await?;
     let file = fixture.folder.path().join("live/config/join-token-4");
