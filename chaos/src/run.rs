@@ -84,6 +84,7 @@ pub(crate) struct Evidence {
     pub(crate) possible: Vec<Kind>,
     /// None where nobody could look.
     pub(crate) graph: Option<Graph>,
+    pub(crate) races: Verdict,
     pub(crate) digests: Result<Vec<Digest>, String>,
     /// What went wrong on the way to a healthy end.
     pub(crate) service: Verdict,
@@ -196,7 +197,9 @@ async fn hurt(options: &Options, cluster: &mut Cluster, plan: Plan, possible: Ve
     recorder.flush()?;
     eprintln!("{} operations; looking at what is there", recorder.written());
     let mut graph = None;
+    let mut races = Verdict::unknown("nobody could look");
     if service == Verdict::Pass {
+        races = workload.judge_races().await;
         match workload.finish(&history::read(&path)?).await {
             Ok(seen) => graph = Some(seen),
             Err(problem) => service = Verdict::fail(format!("{problem:#}")),
@@ -218,6 +221,7 @@ async fn hurt(options: &Options, cluster: &mut Cluster, plan: Plan, possible: Ve
         plan,
         possible,
         graph,
+        races,
         digests,
         service,
         ends,

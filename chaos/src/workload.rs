@@ -2,6 +2,7 @@
 //! gateway, and write down what they were told.
 
 mod client;
+mod rivals;
 mod texts;
 
 use std::collections::BTreeMap;
@@ -13,6 +14,7 @@ use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 use tokio::task::JoinSet;
 
+use crate::checker::Verdict;
 use crate::checker::domain::{Graph, Link, Memory};
 use crate::cluster::Tenant;
 use crate::dice::Dice;
@@ -23,6 +25,9 @@ use client::{Client, Request};
 const LIVE_MAX: usize = 10;
 /// Operations on one memory, after which it is left alone: long histories of one object are hard to judge.
 const OPERATIONS_MAX: u32 = 80;
+
+/// Between two races for a memory, as a multiple of the other clients' pause.
+const RACE_PAUSES: u32 = 20;
 
 /// A memory that clients know.
 #[derive(Clone)]
@@ -47,6 +52,7 @@ pub struct Workload {
     urls: Arc<[String]>,
     recorder: Arc<Recorder>,
     known: Mutex<BTreeMap<String, Known>>,
+    races: Mutex<Vec<rivals::Race>>,
     next: AtomicU64,
     dice: Dice,
     over: AtomicBool,
@@ -60,6 +66,7 @@ impl Workload {
             urls: urls.into(),
             recorder,
             known: Mutex::new(BTreeMap::new()),
+            races: Mutex::default(),
             next: AtomicU64::new(1),
             dice: Dice::new(seed).fork(2),
             over: AtomicBool::new(false),
@@ -75,7 +82,46 @@ impl Workload {
             let client = if process % 4 == 0 { client.impatient()? } else { client };
             working.spawn(Arc::clone(self).work(process, client));
         }
+        working.spawn(Arc::clone(self).race());
         Ok(working)
+    }
+
+    /// The rivals work in the first tenant.
+    fn rival(&self, gateway: usize) -> Result<Client> {
+        Client::new(
+            Arc::clone(&self.urls),
+            self.tenants.first().context("a tenant")?,
+            gateway,
+        )
+    }
+
+    async fn race(self: Arc<Self>) -> Result<()> {
+        let mut round = 0;
+        while !self.over.load(Ordering::Acquire) {
+            round += 1;
+            // One gives up early, so its write may arrive while the others are being checked.
+            let clients = [
+                self.rival(round)?,
+                self.rival(round + 1)?.impatient()?,
+                self.rival(round + 2)?,
+            ];
+            let race = rivals::run(&clients, round as u64).await;
+            self.races.lock().unwrap_or_else(PoisonError::into_inner).extend(race);
+            tokio::time::sleep((self.pace * RACE_PAUSES).min(Duration::from_secs(5))).await;
+        }
+        Ok(())
+    }
+
+    /// Whether each race has left one current memory, and has lost no edit.
+    pub async fn judge_races(&self) -> Verdict {
+        let export = async { self.rival(0)?.export().await };
+        match export.await {
+            Ok(export) => {
+                let races = self.races.lock().unwrap_or_else(PoisonError::into_inner);
+                rivals::check(&races, export["nodes"].as_array().map_or(&[], Vec::as_slice))
+            }
+            Err(problem) => Verdict::unknown(format!("{problem:#}")),
+        }
     }
 
     pub fn end(&self) {
@@ -365,7 +411,11 @@ fn number_of(key: &str) -> Option<u64> {
 fn add(graph: &mut Graph, tenant: &str, export: &Value) -> Result<()> {
     let text = |value: &Value| value.as_str().map(str::to_owned);
     let list = |field: &str| export[field].as_array().cloned().unwrap_or_default();
-    for node in list("nodes") {
+    let (raced, nodes): (Vec<Value>, Vec<Value>) = list("nodes")
+        .into_iter()
+        .partition(|node| node["project"] == rivals::PROJECT);
+    let raced = std::collections::BTreeSet::from_iter(raced.iter().map(|node| node["id"].as_str()));
+    for node in nodes {
         let label = node["label"].as_str().unwrap_or_default();
         let name = texts::name_in(label);
         // The name gives the number back: the first value of its tags need not be its number.
@@ -381,6 +431,9 @@ fn add(graph: &mut Graph, tenant: &str, export: &Value) -> Result<()> {
         });
     }
     for edge in list("edges") {
+        if raced.contains(&edge["source_id"].as_str()) {
+            continue;
+        }
         let end = |field: &str| text(&edge[field]).with_context(|| format!("{field} in {edge}"));
         graph.links.push(Link {
             id: end("id")?,

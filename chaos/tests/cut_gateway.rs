@@ -16,7 +16,7 @@ const SERVED_MAX: Duration = Duration::from_secs(30);
 async fn remember(cluster: &Cluster, gateway: usize, what: &str) -> Result<()> {
     let url = cluster.urls().get(gateway).context("a gateway")?.clone();
     let key = cluster.root.join("tenant-key").display().to_string();
-    let arguments = ["memory", "add", what, "--url", &url, "--key-file", &key];
+    let arguments = ["memory", "add", what, "--json", "--url", &url, "--key-file", &key];
     let deadline = Instant::now() + SERVED_MAX;
     loop {
         match cluster.waggle(&arguments).await {

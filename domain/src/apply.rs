@@ -189,7 +189,7 @@ fn execute(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry, effects: &mut E
         } => on(tenant, &|tx| links::apply_delete_link(tx, *id, *expected_version)),
         Command::StoreLink(c) => on(&c.tenant, &|tx| links::apply_store_link(tx, c)),
         Command::UpdateLink(c) => on(&c.tenant, &|tx| links::apply_update_link(tx, c)),
-        Command::ResolveConflict(c) => on(&c.tenant, &|tx| resolve::apply_resolve(tx, c)),
+        Command::ResolveConflict(c) => on(&c.tenant, &|tx| resolve::apply_decision(tx, c)),
         Command::ImportRecords(c) => on(&c.tenant, &|tx| import::apply_import(tx, c)),
         Command::Canonicalize(c) => on(&c.tenant, &|tx| canonicalize::apply_canonicalize(tx, c)),
         Command::SplitAlias(c) => on(&c.tenant, &|tx| split::apply_split(tx, c)),

@@ -12,7 +12,7 @@ use serde_json::{Map, Value};
 use waggle_formats::check::canonical_metadata;
 use xxhash_rust::xxh3::Xxh3;
 
-pub(crate) use field::{Field, FieldKind, Surface, Visibility, fields_of};
+pub(crate) use field::{Field, FieldKind, Visibility, fields_of};
 pub(crate) use node_type::NodeType;
 pub(crate) use normalize::{drop_placeholders, normalize};
 pub(crate) use types::*;

@@ -11,8 +11,8 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::fault::Fault;
 use crate::seal::keyed_hash;
 
-const VERSION: u8 = 1;
-const HEADER_BYTES: usize = 1 + 8 + 8 + 8 + 2 + 2 + 1;
+const VERSION: u8 = 2;
+const HEADER_BYTES: usize = 1 + 8 + 8 + 8 + 2 + 2 + 1 + 1;
 const TAG_BYTES: usize = 16;
 /// More than this and the text would pass [`CURSOR_BYTES_MAX`].
 const SHOWN_MAX: usize = (CURSOR_BYTES_MAX * 3 / 4 - HEADER_BYTES - TAG_BYTES) / 4 - 1;
@@ -36,6 +36,8 @@ pub(crate) struct Walk {
     pub(crate) read_stamp: i64,
     /// What the first answer found and no page has shown yet: later pages bring no more than that.
     pub(crate) left: Left,
+    /// The first page listed a period's changes in place of hits, so the later ones must too.
+    pub(crate) is_news: bool,
     pub(crate) position: Position,
 }
 
@@ -111,6 +113,7 @@ impl Cursors {
         bytes.extend(walk.read_stamp.to_be_bytes());
         bytes.extend(walk.left.nodes.to_be_bytes());
         bytes.extend(walk.left.turns.to_be_bytes());
+        bytes.push(walk.is_news.into());
         match &walk.position {
             Position::Shown(shown) => {
                 bytes.push(0);
@@ -195,6 +198,7 @@ fn read(mut body: &[u8]) -> Option<(Millis, Walk)> {
         nodes: u16::from_be_bytes(take(&mut body)?),
         turns: u16::from_be_bytes(take(&mut body)?),
     };
+    let is_news = take(&mut body)? == [1];
     let position = match take::<1>(&mut body)? {
         [0] if body.len().is_multiple_of(4) => {
             let mut shown = Vec::with_capacity(body.len() / 4);
@@ -216,6 +220,7 @@ fn read(mut body: &[u8]) -> Option<(Millis, Walk)> {
             started,
             read_stamp,
             left,
+            is_news,
             position,
         },
     ))
@@ -241,6 +246,7 @@ mod tests {
             started: NOW,
             read_stamp: 42,
             left: Left { nodes: 3, turns: 1 },
+            is_news: true,
             position,
         }
     }

@@ -1,4 +1,4 @@
-//! Answers that fit a token budget. The budget holds for the larger of text and structured form; whole items are left
+//! Answers that fit a token budget. The budget holds for the larger of text and structured form, or for plain lines alone; whole items are left
 //! out from the end, and a cursor says where to go on. An item that is too large by itself is cut and marked.
 
 mod cut;
@@ -187,6 +187,8 @@ pub(crate) struct Answer {
     pub(crate) is_best_effort: bool,
     /// The items are probably unrelated to the query.
     pub(crate) is_weak: bool,
+    /// The items are the changes of a period; goes into the cursor.
+    pub(crate) is_news: bool,
     /// An agent's lines are a list from the newest backwards, which `as_of` continues.
     pub(crate) is_timeline: bool,
     /// The last line for an agent.
@@ -268,11 +270,9 @@ impl Answer {
         }
         let rest = self.items.iter().skip(shown);
         let lines_omitted = self.lines_unread + rest.filter(|item| matches!(item.place, Place::Section(_))).count();
-        let plain = self.plain_text(items).map(|text| match lines_omitted {
-            0 if truncated => text + "(more left out)\n",
-            0 => text,
-            count => format!("{text}({count} more left out)\n"),
-        });
+        let plain = self
+            .plain_text(items)
+            .map(|text| text + &self.footer(shown) + &self.closing);
         if let Some(text) = &plain {
             structured.insert("text".into(), text.as_str().into());
         } else if !self.sections.is_empty() {
@@ -311,13 +311,6 @@ impl Answer {
             );
             structured.insert("next_cursor".into(), cursor.into());
         }
-        let plain = plain.map(|text| {
-            if has_notice {
-                format!("{text}({NOTICE})\n")
-            } else {
-                text
-            }
-        });
         let is_plain = plain.is_some();
         let mut text = plain.unwrap_or_else(|| text::render(&structured));
         if seal.is_some() {
@@ -330,7 +323,8 @@ impl Answer {
             };
             // Its own digits count: measured with as many digits as the largest budget has.
             structured.insert("token_estimate".into(), json!(20_000));
-            let bytes = json_bytes(&structured).max(text.len() + line(20_000).len());
+            let structured_bytes = if is_plain { 0 } else { json_bytes(&structured) };
+            let bytes = structured_bytes.max(text.len() + line(20_000).len());
             let tokens = bytes.div_ceil(BYTES_PER_TOKEN);
             structured.insert("token_estimate".into(), tokens.into());
             text += &line(tokens);
@@ -341,7 +335,11 @@ impl Answer {
             link: None,
             read_at: None,
             shown: ids,
-            shown_turns: items.iter().filter_map(|item| item.turn).collect(),
+            shown_turns: items
+                .iter()
+                .filter(|item| item.value != "")
+                .filter_map(|item| item.turn)
+                .collect(),
         }
     }
 

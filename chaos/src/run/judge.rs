@@ -26,6 +26,7 @@ pub(super) fn judge(options: &Options, capabilities: Vec<Capability>, evidence: 
     let mut checks = vec![
         ("every memory linearizable", register::check(history, linear::STEPS_MAX)),
         ("versions as a list", lists::check_versions(history)),
+        ("rivals leave one successor", evidence.races.clone()),
     ];
     match &evidence.graph {
         Some(graph) => checks.extend(domain::check(history, graph)),

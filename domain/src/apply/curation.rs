@@ -69,9 +69,12 @@ pub(super) fn apply_curate(
     for link in &command.links {
         let end = |id: MemoryId| {
             let memory = tx.rows().resolved(*ids.get(&id).unwrap_or(&id));
-            memory.filter(|memory| memory.scope.project_key() == project && is_open(memory, tx.now))
+            memory.filter(|memory| memory.scope.project_key() == project)
         };
-        if let Some(ends) = end(link.source).zip(end(link.target)) {
+        let has_rival = |target: &Memory| link.relationship.is_conflict() && rival_of(tx, target.id).is_some();
+        let source = end(link.source).filter(|source| is_open(source, tx.now));
+        let target = end(link.target).filter(|target| is_open(target, tx.now) || has_rival(target));
+        if let Some(ends) = source.zip(target) {
             let rewords = reworded.map(|links| links.contains(&link.id));
             let made = add_link(tx, command, (link, rewords), ends, read_until);
             let is_conflict = |id: &LinkId| tx.rows().link(*id).is_some_and(|link| link.is_open_conflict());
@@ -138,6 +141,12 @@ fn retire(tx: &mut Transaction<'_>, id: MemoryId) {
     }
 }
 
+/// What somebody has put in place of a memory while the model was thinking. One command may split a note into several.
+fn rival_of(tx: &Transaction<'_>, id: MemoryId) -> Option<Memory> {
+    let successor = tx.rows().latest_successor(id);
+    successor.filter(|other| tx.format >= FormatVersion::TENTH && other.recorded_at != tx.now)
+}
+
 fn add_link(
     tx: &mut Transaction<'_>,
     command: &Curate,
@@ -151,7 +160,12 @@ fn add_link(
         if !is_curated(&source) || has_conflict(tx, source.id, target.id) {
             return None;
         }
-        if !is_extracted(&target) && !is_curated(&target) {
+        if let Some(rival) = rival_of(tx, target.id) {
+            if !is_open(&rival, tx.now) || has_conflict(tx, source.id, rival.id) {
+                return None;
+            }
+            (target, relationship) = (rival, Relationship::Contradicts);
+        } else if !is_extracted(&target) && !is_curated(&target) {
             relationship = Relationship::Contradicts;
         } else if last_asserted(tx, &target) > read_until {
             // An old conversation does not replace what was said after it.

@@ -11,6 +11,7 @@ use crate::governance::erasure::retention::{Retention, Run, RunStatus};
 use crate::governance::erasure::{Step, Target};
 use crate::query::erasure::expiry::is_still_prunable;
 use crate::query::erasure::retention::check_range;
+use crate::query::ownership::Sources;
 use crate::state::outcome::{Outcome, Rejection};
 use crate::state::tables::{Row, TenantKey};
 
@@ -38,6 +39,17 @@ pub(super) fn apply_step(tx: &mut Transaction<'_>, step: &Step) -> Result<Outcom
                 row.unmarked_until = Some(if covers_deletions { tx.now } else { row.unmarked_until() });
             }
             (row.erasures, row.erased_at) = (row.erasures.saturating_add(1), Some(tx.now));
+        }
+        Step::MarkReviewed(ids) => {
+            let is_stored = |id: &&_| Sources::read(tx.rows(), **id).is_some();
+            if let Some(unknown) = ids.iter().find(|id| !is_stored(id)) {
+                let id = unknown.to_string();
+                return Err(Rejection::NotFound { what: "memory", id });
+            }
+            let erased_at = tx.rows().last_erasure_by_name();
+            for id in ids {
+                tx.set_flag(RemovalFlag::Reviewed(*id, erased_at));
+            }
         }
         Step::ConfirmScrub(erasures) => row.scrubbed = row.erasures.min(*erasures).max(row.scrubbed),
         Step::Configure {

@@ -6,6 +6,7 @@
 mod attributes;
 mod capture;
 mod compare;
+mod edits;
 mod erasures;
 mod evidence;
 mod facts;

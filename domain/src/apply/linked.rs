@@ -2,6 +2,7 @@
 
 use super::transaction::Transaction;
 use super::{federation, lines, links, quotas, remember, resolve, transcripts};
+use crate::base::format::FormatVersion;
 use crate::base::id::{LinkId, MemoryId};
 use crate::base::kind::Relationship;
 use crate::base::time::Stamp;
@@ -33,12 +34,19 @@ pub(super) fn apply_linked(
 }
 
 fn write(tx: &mut Transaction<'_>, command: &RememberLinked) -> Result<Outcome, Rejection> {
+    let given = command.remember.memories.first().filter(|_| tx.stores_facts());
+    let original = given.and_then(|given| LineFacts::read(&given.tags, &given.label, &given.content).copy_of);
+    if let Some(given) = given.filter(|_| tx.format >= FormatVersion::TENTH) {
+        let mut replaced = Vec::from_iter(command.supersedes.iter().map(|(old, _)| *old));
+        replaced.retain(|old| original != Some(*old));
+        if let Some(rival) = tx.rows().rivals(&replaced, &given.statement).first() {
+            return Err(Rejection::VersionConflict { current: rival.version });
+        }
+    }
     let outcome = remember::apply_remember(tx, &command.remember)?;
     if let Outcome::Remembered(stored) = &outcome
         && let Some(new) = stored.memories.first()
     {
-        let given = command.remember.memories.first().filter(|_| tx.stores_facts());
-        let original = given.and_then(|given| LineFacts::read(&given.tags, &given.label, &given.content).copy_of);
         for (old, link) in &command.supersedes {
             if original == Some(*old) {
                 lines::dependents::continue_in_copy(tx, *old, new.id);
@@ -64,11 +72,14 @@ fn supersede(
     old: MemoryId,
     id: LinkId,
 ) -> Result<(), Rejection> {
-    let project = command.remember.scope.project_key();
+    let mut projects = vec![command.remember.scope.project_key()];
+    if tx.format >= FormatVersion::TENTH {
+        projects.extend(tx.rows().joined_keys(&projects[0]));
+    }
     let Some(old) = tx
         .rows()
         .resolved(old)
-        .filter(|old| old.id != new && old.superseded_by.is_none() && old.scope.project_key() == project)
+        .filter(|old| old.id != new && old.superseded_by.is_none() && projects.contains(&old.scope.project_key()))
     else {
         return Ok(());
     };

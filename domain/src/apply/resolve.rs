@@ -3,11 +3,33 @@
 use super::conflicts::end_of_validity;
 use super::removal;
 use super::transaction::Transaction;
+use crate::base::format::FormatVersion;
 use crate::base::id::MemoryId;
 use crate::graph::link::{Link, Resolution};
 use crate::graph::memory::ChangeReason;
 use crate::state::command::ResolveConflict;
 use crate::state::outcome::{Outcome, Rejection};
+
+/// A caller's decision. If something else has replaced the loser meanwhile, the winner would be its second successor.
+pub(super) fn apply_decision(tx: &mut Transaction<'_>, command: &ResolveConflict) -> Result<Outcome, Rejection> {
+    let rows = tx.rows();
+    if tx.format >= FormatVersion::TENTH
+        && let Some(winner) = command.winner.map(|id| rows.follow(id))
+        && let Some(link) = rows.link(command.link)
+        && [link.source, link.target].contains(&winner)
+    {
+        let loser = link.other_end(winner);
+        let latest = rows.latest_of(winner).map(|latest| latest.id);
+        if rows
+            .latest_successor(loser)
+            .is_some_and(|other| Some(other.id) != latest)
+        {
+            let why = format!("{loser} has been replaced by another memory; replace that one, or name no winner");
+            return Err(Rejection::NotResolvable { why });
+        }
+    }
+    apply_resolve(tx, command)
+}
 
 pub(super) fn apply_resolve(tx: &mut Transaction<'_>, command: &ResolveConflict) -> Result<Outcome, Rejection> {
     let Some(link) = tx.rows().link(command.link) else {

@@ -30,7 +30,7 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
     };
     let stale = command.expected_version.is_some_and(|expected| expected != old.version)
         || (command.statement.is_some() && command.based_on_version != old.version);
-    if stale {
+    if stale || (tx.format >= FormatVersion::TENTH && old.is_replaced(tx.now) && rewords(command, &old)) {
         return Err(Rejection::VersionConflict { current: old.version });
     }
     let mut new = old.clone();
@@ -115,6 +115,10 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
         previous_version: old.version,
         conflicts,
     })
+}
+
+fn rewords(command: &UpdateMemory, old: &Memory) -> bool {
+    old.differs_from(command.label.as_deref(), command.content.as_deref())
 }
 
 /// The list that replaces the tags. One that only brings the sentence for a confirmation replaces none.

@@ -35,6 +35,7 @@ use super::statement::Fingerprint;
 /// | `MovedWording` | A peer's moves | Readers of a line's writer | 9 |
 /// | `WordsErased` | Erasures by text, here or at a peer, and restores | Imports of documents | 9 |
 /// | `ErasedAfterRemoval` | A peer's erasures | Imports of documents | 9 |
+/// | `Reviewed` | An administrator's review | The list of what erasures left to review | 10 |
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RemovalFlag<'a> {
     /// The memory, turn, link or evidence with this ID was removed.
@@ -85,6 +86,8 @@ pub enum RemovalFlag<'a> {
     WordsErased(u64, u64),
     /// A peer has erased a memory that this site had removed, so the record of its removal does not name that peer.
     ErasedAfterRemoval(MemoryId),
+    /// A memory was reviewed after the erasure of an author or a session at this time. A later one calls for another review.
+    Reviewed(MemoryId, crate::base::time::Millis),
 }
 
 impl RemovalFlag<'_> {
@@ -135,6 +138,9 @@ impl RemovalFlag<'_> {
                 hashed("", "\0words", &[project, words].map(u64::to_be_bytes).concat())
             }
             Self::ErasedAfterRemoval(memory) => hashed("", "\0later", &memory.bytes()),
+            Self::Reviewed(memory, at) => {
+                hashed("", "\0reviewed", &[&memory.bytes()[..], &at.0.to_be_bytes()].concat())
+            }
             Self::SectionSearched(memory) => hashed("", "\0searched", &memory.bytes()),
             Self::OnlyHistoryErased(memory) => hashed("", "\0history", &memory.bytes()),
             Self::ErasureConfirmed(peer, item) => hashed(peer, "\0confirmed", &item.bytes()),

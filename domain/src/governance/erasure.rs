@@ -25,6 +25,8 @@ pub enum Step {
     Remove(Vec<Target>),
     /// Every node has scrubbed its files after the removal with this number.
     ConfirmScrub(u64),
+    /// Records that an administrator has read these memories, and found no erased words in them. Needs format 10.
+    MarkReviewed(Vec<MemoryId>),
     /// Changes the retention policy. `None` keeps a setting.
     Configure {
         enabled: Option<bool>,

@@ -94,6 +94,18 @@ impl Memory {
             State::Current
         }
     }
+
+    /// Whether the given label or content is new.
+    pub fn differs_from(&self, label: Option<&str>, content: Option<&str>) -> bool {
+        label.is_some_and(|label| label != self.label) || content.is_some_and(|content| content != self.content)
+    }
+
+    /// Whether it has ended in favour of another memory, so that new text in it would be outdated at once.
+    pub fn is_replaced(&self, at: Millis) -> bool {
+        // One that was replaced before its start ends a millisecond after that start.
+        let never_holds = self.valid_to.is_some_and(|end| end <= self.valid_from.plus(1));
+        self.superseded_by.is_some() && (never_holds || self.state_at(at) == State::Closed)
+    }
 }
 
 /// How often a memory was of use. Kept beside it: being read makes no new version of it.

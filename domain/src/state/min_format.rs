@@ -23,6 +23,7 @@ impl Command {
     /// A command that gains a field must return the new format whenever that field is set: an older replica would drop it.
     pub fn min_format(&self) -> FormatVersion {
         match self {
+            Self::Erasure(erasure) if matches!(erasure.step, erasure::Step::MarkReviewed(_)) => FormatVersion::TENTH,
             _ if is_of_format_9(self) => FormatVersion::NINTH,
             _ if is_of_format_8(self) => FormatVersion::EIGHTH,
             _ if has_extension(self) => FormatVersion::SIXTH,

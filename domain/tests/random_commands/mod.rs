@@ -8,6 +8,7 @@ mod operator_histories;
 mod operators;
 mod removals;
 mod restore;
+mod rivals;
 mod sites;
 mod world;
 

@@ -4,21 +4,11 @@ use schemars::JsonSchema;
 use schemars::generate::SchemaSettings;
 use serde_json::Value;
 
-/// How a call arrived.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Surface {
-    Mcp,
-    /// MCP, at the endpoint whose results are plain lines.
-    Agent,
-    Rest,
-}
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Visibility {
     Listed,
-    /// Accepted for older clients, but not advertised over MCP.
+    /// Accepted, but not advertised over MCP, where every conversation pays for the list.
     Hidden,
-    RestOnly,
 }
 
 #[derive(Debug)]
@@ -95,20 +85,16 @@ impl Field {
             required: required && default.is_none(),
             default,
             description: schema["description"].as_str().unwrap_or_default().to_owned(),
-            visibility: match (is_set("x-rest-only"), is_set("x-hidden")) {
-                (true, _) => Visibility::RestOnly,
-                (_, true) => Visibility::Hidden,
-                _ => Visibility::Listed,
+            visibility: if is_set("x-hidden") {
+                Visibility::Hidden
+            } else {
+                Visibility::Listed
             },
             keeps_empty: is_set("x-keep-empty"),
             positions_page: is_set("x-page-position"),
             is_secret: is_set("x-secret"),
             schema,
         }
-    }
-
-    pub(crate) fn exists_on(&self, surface: Surface) -> bool {
-        surface == Surface::Rest || self.visibility != Visibility::RestOnly
     }
 
     pub(super) fn is_default(&self, value: &Value) -> bool {

@@ -6,7 +6,6 @@
 //! |---|---|
 //! | `default` | Filled in when the field is absent. Booleans default to false |
 //! | `x-hidden` | Accepted, but left out of MCP tool schemas |
-//! | `x-rest-only` | Refused over MCP |
 //! | `x-keep-empty` | `""` is a value, not an absent field |
 //! | `x-page-position` | May change between the pages of one listing |
 //! | `x-aliases` | Further spellings of enum values |

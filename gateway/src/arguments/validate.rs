@@ -9,16 +9,16 @@ use waggle_domain::base::handle::Handle;
 use waggle_domain::base::time::Millis;
 use waggle_formats::check::{canonical_metadata, check_metadata};
 
-use super::{Arguments, Field, FieldKind, Surface, Visibility, times};
+use super::{Arguments, Field, FieldKind, Visibility, times};
 use crate::fault::Fault;
 
 /// How much of a caller's value an error repeats.
 const QUOTED_CHARS_MAX: usize = 80;
 
 /// Returns the arguments in the form that the input type deserialises: defaults filled in, times resolved against `now`.
-pub(crate) fn validate(fields: &[Field], surface: Surface, given: &Arguments, now: Millis) -> Result<Arguments, Fault> {
+pub(crate) fn validate(fields: &[Field], given: &Arguments, now: Millis) -> Result<Arguments, Fault> {
     let names = |wanted: &dyn Fn(&Field) -> bool| -> Vec<&str> {
-        let fields = fields.iter().filter(|field| field.exists_on(surface) && wanted(field));
+        let fields = fields.iter().filter(|field| wanted(field));
         fields.map(|field| field.name.as_str()).collect()
     };
     let known = names(&|_| true);
@@ -141,8 +141,8 @@ fn check_size(name: &str, bytes: usize, bytes_max: usize, code: &str) -> Result<
         return Ok(());
     }
     let advice = match name {
-        "content" => "store one statement, and long text with decompose_and_store",
-        "user_message" | "assistant_response" => "split the text into several turns",
+        "content" => "store one statement at a time, and import a long text as a document",
+        "user_message" | "assistant_response" => "split the text into several messages",
         "metadata" => "store large data elsewhere and its address here",
         _ => "shorten it",
     };

@@ -7,11 +7,11 @@ use http::{HeaderMap, Method, Uri};
 use serde_json::Value;
 use waggle_config::limits::REQUEST_ID_BYTES_MAX;
 
-use crate::arguments::Surface;
 use crate::arguments::{Arguments, FieldKind};
 use crate::auth::{names_tenant, tenant_given};
 use crate::body;
 use crate::fault::Fault;
+use crate::ops::Surface;
 use crate::ops::{Entry, Payload, RawBody, Request, Route, registry};
 use crate::state::App;
 

@@ -199,7 +199,6 @@ fn arguments_of(tool: &Entry) -> Vec<Item> {
         facts.extend(match field.visibility {
             Visibility::Listed => None,
             Visibility::Hidden => Some("hidden".to_owned()),
-            Visibility::RestOnly => Some("REST only".to_owned()),
         });
         let line = format!("* `{}` ({}): {}", field.name, facts.join("; "), description(field));
         (

@@ -9,9 +9,9 @@ use serde_json::{Value, json};
 use waggle_domain::base::owner::person_of;
 use waggle_domain::governance::members::Access;
 
-use crate::arguments::Surface;
 use crate::auth::Caller;
 use crate::fault::Fault;
+use crate::ops::Surface;
 use crate::ops::{Request, execute, registry};
 use crate::sharing::Sharing;
 use crate::state::App;

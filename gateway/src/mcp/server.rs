@@ -20,12 +20,12 @@ use tokio_util::sync::CancellationToken;
 
 use super::{defaults, research};
 use crate::arguments::Arguments;
-use crate::arguments::Surface;
 use crate::auth::Caller;
 use crate::fault::Fault;
 use crate::http::request::{base_url, checked_request_id, idempotency_key};
 use crate::mcp::policy;
 use crate::mcp::schema::{self, INSTRUCTIONS};
+use crate::ops::Surface;
 use crate::ops::{Entry, Request, ToolSet, agent, execute, registry};
 use crate::response::Fitted;
 use crate::state::App;
@@ -294,6 +294,11 @@ impl ServerHandler for Mcp {
             let what = format!("tool '{}' is not on {}; call it on /mcp", tool.name, self.set.path());
             return Err(ErrorData::invalid_params(what, None));
         }
+        let format = request
+            .arguments
+            .as_ref()
+            .and_then(|given| given.get("format")?.as_str());
+        let asks_for_json = format.is_some_and(|format| format.trim().eq_ignore_ascii_case("json"));
         let outcome = trace::within(trace, Box::pin(self.run_tool(tool, request, &context, &asked))).await;
         let label = match &outcome {
             Ok(fitted) => {
@@ -305,7 +310,9 @@ impl ServerHandler for Mcp {
         metrics::counter!("waggle_mcp_tool_calls_total", "tool" => tool.name, "outcome" => label).increment(1);
         let mut result = tool_result(outcome, asked.request_id);
         // Several clients would give their model this copy in place of the lines.
-        result.structured_content.take_if(|_| self.set == ToolSet::Agent);
+        result
+            .structured_content
+            .take_if(|_| self.set == ToolSet::Agent && !asks_for_json);
         Ok(result.into())
     }
 

@@ -98,7 +98,7 @@ pub(crate) struct Names<'a> {
     pub(crate) scope: Option<&'a Scope>,
     /// Set for a tool's call. Lines then say if only members read them.
     pub(crate) sharing: Option<Arc<Sharing>>,
-    /// Set for agents and hooks. Programs get a note on one line.
+    /// False for an application's context, which compares and merges its lines one by one.
     pub(crate) keeps_line_breaks: bool,
 }
 
@@ -113,7 +113,7 @@ impl<'a> Names<'a> {
             owners,
             scope: None,
             sharing: None,
-            keeps_line_breaks: false,
+            keeps_line_breaks: true,
         }
     }
 

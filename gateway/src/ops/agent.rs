@@ -6,9 +6,9 @@ use waggle_config::limits::{NODES_MAX, TOKEN_BUDGET_DEFAULT};
 use waggle_domain::base::handle::Handle;
 use waggle_domain::governance::repositories::ALL;
 
-use super::context::Context;
+use super::context::{Context, Surface};
 use super::operation::Entry;
-use crate::arguments::Arguments;
+use crate::arguments::{Arguments, RecallFormat};
 use crate::response::Fitted;
 
 /// Tokens of a short line. The budget, not a count, is what should end a result.
@@ -145,7 +145,17 @@ fn handle(id: &Value) -> Handle {
     Handle::of(id.as_bytes())
 }
 
-pub(super) fn add_defaults(entry: &Entry, arguments: &mut Arguments) {
+/// The format of a call's reply: the one that it asks for, or else the default of its endpoint. Adds the defaults that follow from it.
+pub(super) fn choose_format(entry: &Entry, surface: Surface, arguments: &mut Arguments) -> RecallFormat {
+    // Other operations have no text form, and mean a kind of file by `format`.
+    let is_text = match arguments.get("format").and_then(Value::as_str) {
+        _ if entry.agent.is_none() => false,
+        Some(asked) => asked.trim().eq_ignore_ascii_case("text"),
+        None => surface == Surface::Agent,
+    };
+    if !is_text {
+        return RecallFormat::Json;
+    }
     let budget = arguments
         .get("token_budget")
         .and_then(Value::as_u64)
@@ -155,8 +165,9 @@ pub(super) fn add_defaults(entry: &Entry, arguments: &mut Arguments) {
         arguments.entry("max_nodes").or_insert(lines.into());
     }
     if entry.field("format").is_some() {
-        arguments.insert("format".to_owned(), "text".into());
+        arguments.entry("format").or_insert("text".into());
     }
+    RecallFormat::Text
 }
 
 /// Replaces the text of a write's result by what an agent can act on.

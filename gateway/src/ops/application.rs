@@ -235,7 +235,8 @@ async fn briefing(
         ..Default::default()
     };
     let found = cx.send_read(request).await?;
-    let names = cx.names_of(&found.nodes, &[&found.quotes], &[]).await;
+    let mut names = cx.names_of(&found.nodes, &[&found.quotes], &[]).await;
+    names.keeps_line_breaks = false;
     let mut lines = super::prime_context::lines(&found, &[], &names);
     // A profile has one section, so its lines are in the order of that section's items.
     let sources = found
@@ -271,7 +272,8 @@ async fn related(cx: &Context<'_>, scope: wire::Scope, query: &str) -> Result<(V
         ..Default::default()
     };
     let found = ask(cx, &request, &[query.to_owned()]).await?;
-    let names = cx.names_of(&found.nodes, &[&found.turns], &[]).await;
+    let mut names = cx.names_of(&found.nodes, &[&found.turns], &[]).await;
+    names.keeps_line_breaks = false;
     let layout = Layout {
         order: Order::Relevance,
         compact: true,
@@ -369,6 +371,7 @@ impl Operation for Search {
             metadata: filter.metadata,
             conditions: filter.conditions,
             search: true,
+            parses_query: true,
             shows_warnings: true,
             ..Default::default()
         };

@@ -35,7 +35,6 @@ impl Context<'_> {
             }
         }
         let mut names = Names::new(self.caller, owners);
-        names.keeps_line_breaks = self.surface == Surface::Agent;
         if self.entry.is_tool && self.caller.identity.end_user.is_none() {
             names.sharing = self.app.sharing.of(self.app, &self.caller.tenant).await.ok();
         }

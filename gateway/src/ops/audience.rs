@@ -11,7 +11,7 @@ use waggle_domain::governance::repositories::{ALL, THIS_SITE};
 
 use super::operation::{EndUsers, Entry, ProjectUse};
 use super::placement::{self, Placed};
-use crate::arguments::{Arguments, Surface};
+use crate::arguments::Arguments;
 use crate::auth::Caller;
 use crate::fault::Fault;
 use crate::state::App;
@@ -30,7 +30,7 @@ pub(super) async fn resolve<'a>(
     app: &App,
     caller: &'a Caller,
     entry: &Entry,
-    surface: Surface,
+    is_agent: bool,
     bounded: bool,
     arguments: &mut Arguments,
 ) -> Result<Resolved<'a>, Fault> {
@@ -55,8 +55,7 @@ pub(super) async fn resolve<'a>(
     let mut placed = place(app, &caller, entry, bounded, arguments).await?;
     if is_for_team && (entry.has_turns || arguments.contains_key("transcript")) {
         placed.project = Some(ALL.to_owned());
-    } else if !is_for_team && !is_malformed && surface == Surface::Agent && stays_at_this_site(&caller, entry, &placed)
-    {
+    } else if !is_for_team && !is_malformed && is_agent && stays_at_this_site(&caller, entry, &placed) {
         placed.project = Some(THIS_SITE.to_owned());
     }
     if let Some(project) = placed.project {

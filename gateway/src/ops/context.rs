@@ -11,7 +11,7 @@ use waggle_domain::base::time::Millis;
 use waggle_proto::wire::{CallContext, ReadPoint};
 
 use super::operation::Entry;
-use crate::arguments::{Arguments, Surface};
+use crate::arguments::{Arguments, RecallFormat};
 use crate::auth::Caller;
 use crate::cursor::{Binding, Position, Walk};
 use crate::fault::Fault;
@@ -19,6 +19,15 @@ use crate::limits::Pass;
 use crate::response::Item;
 use crate::route::{Call, MetaRpc, TenantRpc};
 use crate::state::App;
+
+/// Where a call arrived. That decides only its default format, its default page size, and whether a model is known to make it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Surface {
+    Mcp,
+    /// MCP, at the endpoint whose default format is text.
+    Agent,
+    Rest,
+}
 
 /// A call as an adapter received it.
 pub(crate) struct Request {
@@ -72,7 +81,8 @@ pub(crate) struct Context<'a> {
     pub(super) registry: &'static [Entry],
     pub(super) call: Call,
     pub(super) now: Millis,
-    pub(super) surface: Surface,
+    /// How the reply is laid out.
+    pub(super) format: RecallFormat,
     /// The project and the agent that the call means.
     pub(super) scope: waggle_domain::base::scope::Scope,
     /// Whether the caller named a project, other than the connection's default.

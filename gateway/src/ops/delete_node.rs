@@ -1,10 +1,10 @@
 use super::prelude::*;
-use super::quote::{self, Quote};
+use super::quote::Quote;
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct DeleteNode {
     node_id: Id,
-    /// At /mcp/agent: further memories and turns
+    /// With a reason: further memories and turns
     #[schemars(extend("x-hidden" = true))]
     also: Option<List<Id, IDS_PER_CALL_MAX>>,
     /// asked_to_forget if the user wants it unsaid or kept from others. wrong_or_outdated if it is only stale, false or a duplicate,
@@ -15,7 +15,7 @@ pub(super) struct DeleteNode {
     #[schemars(extend("x-hidden" = true, "x-secret" = true))]
     request: Option<Quote>,
     /// Refuse if it changed since
-    #[schemars(extend("x-rest-only" = true))]
+    #[schemars(extend("x-hidden" = true))]
     expected_version: Option<Version>,
 }
 
@@ -34,7 +34,7 @@ output! {
         deleted_edges: u32,
         turns_kept: u32,
         receipt?: String,
-        /// At `/mcp/agent`: what else went, and what still says it.
+        /// With a reason or a request: what else went, and what still says it.
         report?: Vec<String>,
     }
 }
@@ -47,15 +47,21 @@ impl Operation for DeleteNode {
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let also = self.also.map(|list| list.0).unwrap_or_default();
-        let forgets = cx.surface == Surface::Agent;
+        let quote = self.request.map(|quote| quote.0).unwrap_or_default();
+        // A program that gives no reason deletes only what it names.
+        let forgets = cx.call.is_agent || self.reason.is_some() || !quote.is_empty();
         if !also.is_empty() && !forgets {
-            let what = "field 'also' is only for /mcp/agent; delete each memory with a call of its own";
+            let what = "field 'also' needs a reason; give one, or delete each memory with a call of its own";
             return Err(Fault::validation("also", what));
+        }
+        if forgets && self.expected_version.is_some() {
+            let what = "a deletion with a reason takes no 'expected_version'; leave one of them out";
+            return Err(Fault::validation("expected_version", what));
         }
         let is_correction = self.reason == Some(Reason::WrongOrOutdated);
         let request = wire::DeleteMemoryRequest {
             is_correction,
-            request: quote::text_of(cx, self.request)?.unwrap_or_default(),
+            request: quote,
             forgets,
             also: also.into_iter().map(Id::to_vec).collect(),
             context: None,

@@ -16,10 +16,10 @@ use waggle_formats::handoff::utc_offset_minutes;
 use waggle_formats::redaction::MASKED;
 
 use super::audience::{self, Resolved};
-use super::context::{Context, Request, select_tenant};
+use super::context::{Context, Request, Surface, select_tenant};
 use super::operation::{Access, Entry, ProjectUse};
 use super::{agent, attribution, audited, directory, handles, members, registry, screening};
-use crate::arguments::{Arguments, FieldKind, Surface, drop_placeholders, fingerprint, normalize, validate};
+use crate::arguments::{Arguments, FieldKind, RecallFormat, drop_placeholders, fingerprint, normalize, validate};
 use crate::auth::Caller;
 use crate::cursor::{Left, Walk};
 use crate::fault::Fault;
@@ -103,25 +103,25 @@ async fn run(
     let names_project = is_given(&arguments, "project") && arguments.get("project") != defaults.get("project");
     add_defaults(entry, caller, defaults, &mut arguments);
     let asked_project = text_of(&arguments, "project").to_owned();
-    let private = screening::screen(entry, surface, &mut arguments)?;
+    let private = screening::screen(entry, &mut arguments)?;
+    let is_agent = surface == Surface::Agent;
     let Resolved {
         caller,
         is_for_team,
         warning,
-    } = Box::pin(audience::resolve(app, caller, entry, surface, bounded, &mut arguments)).await?;
+    } = Box::pin(audience::resolve(app, caller, entry, is_agent, bounded, &mut arguments)).await?;
     let caller = &*caller;
-    if surface == Surface::Agent {
-        agent::add_defaults(entry, &mut arguments);
-    }
+    let format = agent::choose_format(entry, surface, &mut arguments);
     // Programs read pages of any size; models do not.
     if let (Surface::Rest, Some(FieldKind::Integer { max, .. })) =
         (surface, entry.field("token_budget").map(|field| &field.kind))
         && !entry.is_for_model
+        && format == RecallFormat::Json
     {
         arguments.entry("token_budget").or_insert((*max).into());
     }
     let now = app.clock.wall();
-    let mut checked = validate(&entry.fields, surface, &arguments, now)?;
+    let mut checked = validate(&entry.fields, &arguments, now)?;
     *named_id = id_named_by(&checked);
     let fingerprint = fingerprint(entry.name, &entry.fields, &arguments);
     let deadline = Instant::now() + app.limits.call_time_default();
@@ -131,7 +131,7 @@ async fn run(
         entry,
         registry: registry::all(),
         call: Call {
-            is_agent: surface == Surface::Agent,
+            is_agent,
             is_for_team,
             ..Call::new(request_id, fingerprint, deadline, !entry.is_read_only())
         },
@@ -143,7 +143,7 @@ async fn run(
             ..Scope::default()
         },
         names_project,
-        surface,
+        format,
         utc_offset_minutes: arguments
             .get("observed_at")
             .or_else(|| arguments.get("valid_from"))
@@ -158,7 +158,7 @@ async fn run(
     if let Some(cursor) = checked.get("cursor").and_then(Value::as_str) {
         let walk = app.cursors.open(cursor, cx.cursor_binding(), now)?;
         // Relative times mean what they meant on the first page.
-        checked = validate(&entry.fields, surface, &arguments, walk.started)?;
+        checked = validate(&entry.fields, &arguments, walk.started)?;
         cx.walk = Some(walk);
     }
     let skipped = Box::pin(handles::resolve(&cx, &mut checked)).await?;
@@ -188,20 +188,19 @@ async fn run(
         .answer
         .warn(cx.call.is_masked.load(Ordering::Relaxed).then(|| MASKED.to_owned()));
     reply.answer.warn(skipped);
-    if entry.project_use == ProjectUse::Stores && surface != Surface::Rest {
+    if entry.project_use == ProjectUse::Stores {
         reply
             .answer
             .warn(Box::pin(directory::advice(&cx, &asked_project)).await);
     }
     Box::pin(attribution::add(&cx, &mut reply.answer)).await;
     let (link, counts_as_use) = (reply.answer.link.clone(), reply.answer.counts_as_use);
-    let mut content = match (budget.and_then(|budget| usize::try_from(budget).ok()), surface) {
-        (Some(tokens), Surface::Agent) => reply.answer.fit_lines(tokens),
-        (None, Surface::Agent) => agent::confirm(&cx, reply.answer.complete()),
-        (Some(tokens), _) if entry.is_paginated() => paginate(&cx, reply.answer, tokens),
-        (Some(tokens), _) => reply.answer.fit(tokens, None),
-        (None, Surface::Mcp) => reply.answer.fit(UNPAGED_TOKENS_MAX, None),
-        (None, Surface::Rest) => reply.answer.complete(),
+    let mut content = match budget.and_then(|budget| usize::try_from(budget).ok()) {
+        Some(tokens) if entry.is_paginated() => paginate(&cx, reply.answer, tokens),
+        Some(tokens) => reply.answer.fit(tokens, None),
+        None if format == RecallFormat::Text => agent::confirm(&cx, reply.answer.complete()),
+        None if surface == Surface::Rest => reply.answer.complete(),
+        None => reply.answer.fit(UNPAGED_TOKENS_MAX, None),
     };
     content.link = link;
     content.read_at = cx.call.write_point.lock().take().map(|point| cx.read_at(Some(&point)));
@@ -253,11 +252,13 @@ fn paginate(cx: &Context<'_>, answer: Answer, tokens: usize) -> Fitted {
         started: cx.now,
         ..Walk::default()
     });
+    let is_news = answer.is_news || previous.is_news;
     let seal = |shown: &[u32], left: Left, read_stamp: i64| {
         let walk = Walk {
             started: previous.started,
             read_stamp: cx.first_page_stamp().unwrap_or(read_stamp),
             left,
+            is_news,
             // The cursor's list of shown items takes at most a quarter of the budget.
             position: previous.position.after(shown, tokens / CURSOR_BYTES_PER_ITEM),
         };

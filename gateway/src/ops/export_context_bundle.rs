@@ -120,6 +120,7 @@ impl Operation for ExportContextBundle {
             Mode::Query => {
                 let (mode, retrieval_mode) = self.retrieval_mode.names();
                 let request = wire::QueryRequest {
+                    parses_query: true,
                     scope: Some(export.scope()),
                     query: query.clone(),
                     max_nodes: nodes_max.min(NODES_MAX) as u32,

@@ -51,13 +51,16 @@ async fn resolve_each(cx: &Context<'_>, arguments: &mut Arguments) -> Result<Opt
 
 async fn look_up(cx: &Context<'_>, handles: Vec<u64>) -> Result<Vec<Vec<u8>>, Fault> {
     let request = ResolveHandlesRequest {
-        context: None,
-        recalled_in: None,
         handles,
+        ..Default::default()
     };
     // A read of its own, whatever the operation is.
     let call = Call::new(cx.call.request_id.clone(), cx.call.fingerprint, cx.call.deadline, false);
-    Ok(cx.app.cluster.call(cx.caller, &call, request).await?.ids)
+    let mut caller = std::borrow::Cow::Borrowed(cx.caller);
+    if cx.entry.is_admin() {
+        caller = std::borrow::Cow::Owned(cx.caller.on_tenant(&cx.admin_tenant("")?));
+    }
+    Ok(cx.app.cluster.call(&caller, &call, request).await?.ids)
 }
 
 async fn resolve_all(cx: &Context<'_>, arguments: &mut Arguments) -> Result<(), Fault> {

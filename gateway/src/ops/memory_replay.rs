@@ -30,6 +30,8 @@ pub(super) struct MemoryReplay {
     around: Option<Int<0, AROUND_MAX>>,
     #[schemars(extend("x-hidden" = true))]
     agent_id: ScopePart,
+    #[schemars(extend("x-hidden" = true))]
+    format: RecallFormat,
     // Transcripts are longer than memories: the largest budget is 4 MiB of text.
     #[serde(flatten)]
     paging: Paging<Int<TOKEN_BUDGET_MIN, 1_048_576, 5_000>>,
@@ -44,6 +46,8 @@ output! {
         depth_cap: u32,
         walk_truncated: bool,
         empty_reason: Option<&'static str>,
+        /// With `format: text`, the turns as lines; the lists are then empty.
+        text?: String,
         entries: Vec<ReplayEntry>,
         /// With `around`, for a section of a document: it and its neighbours, in the page's order.
         sections?: Vec<BriefNode>,
@@ -103,22 +107,20 @@ impl Operation for MemoryReplay {
             );
             return Err(Fault::new("authorization_failed", what).with_field("agent_id"));
         }
-        let (shown, skip) = match cx.walk.as_ref().map(|walk| &walk.position) {
+        let is_text = self.format == RecallFormat::Text;
+        // Lines are not in the node's order, so their earlier pages are left out here.
+        let (shown, skip) = match cx.walk.as_ref().filter(|_| !is_text).map(|walk| &walk.position) {
             None | Some(Position::Behind(..)) => (Vec::new(), 0),
             Some(Position::Shown(shown)) => (shown.clone(), 0),
             Some(Position::Offset(offset)) => (Vec::new(), *offset),
         };
-        let default = if cx.surface == Surface::Agent {
-            AROUND_DEFAULT
-        } else {
-            0
-        };
+        let default = if is_text { AROUND_DEFAULT } else { 0 };
         let around = self.around.map_or(default, |given| given.0);
         let request = wire::ReplayRequest {
             context: None,
             memory_id: self.memory_id.to_vec(),
             depth: self.depth.map(|depth| depth.0),
-            full: self.full || cx.surface == Surface::Agent,
+            full: self.full || is_text,
             around,
             entry_bytes_max: if self.verbose {
                 VERBOSE_ENTRY_BYTES_MAX
@@ -157,6 +159,7 @@ impl Operation for MemoryReplay {
                 (true, 0) => Some("no_transcripts"),
                 (true, _) => None,
             },
+            text: String::new(),
             entries: Vec::new(),
             sections: Vec::new(),
         };
@@ -167,7 +170,7 @@ impl Operation for MemoryReplay {
             return Ok(reply);
         }
         let more = found.rows_left as usize > found.entries.len();
-        if cx.surface == Surface::Agent {
+        if is_text {
             let mut notes = vec![
                 output
                     .empty_reason
@@ -183,7 +186,7 @@ impl Operation for MemoryReplay {
                 threads = self::threads(cx, &found, self.paging.bytes() as usize).await?;
             }
             notes.extend(super::threads::note_on_gaps(&threads));
-            let mut reply = Reply::with_items(output, lines(cx, found, threads).await);
+            let mut reply = Reply::with_items(output, cx.unseen(lines(cx, found, threads).await));
             reply.answer.make_plain(&notes);
             reply.answer.closing = link;
             return Ok(reply);
@@ -229,7 +232,7 @@ async fn sections(cx: &Context<'_>, output: Replay, page: &[wire::Memory], own: 
         let mut item = Item::memory(list!(Replay.sections), node, &memory.id);
         item.sort_key = (number as i64, 0);
         item.hash = wire::short_hash(false, &memory.id);
-        if cx.surface == Surface::Agent {
+        if cx.format == RecallFormat::Text {
             item = item.into_line(lines.memory(&hits[number], memory, &memory.content));
         }
         items.push(item);
@@ -239,7 +242,7 @@ async fn sections(cx: &Context<'_>, output: Replay, page: &[wire::Memory], own: 
         ..output
     };
     let mut reply = Reply::with_items(output, cx.unseen(items));
-    if cx.surface == Surface::Agent {
+    if cx.format == RecallFormat::Text {
         reply.answer.make_plain(&[]);
     }
     reply

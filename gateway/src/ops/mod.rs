@@ -83,7 +83,7 @@ mod users;
 mod work_of;
 mod writer;
 
-pub(crate) use context::{RawBody, Request};
+pub(crate) use context::{RawBody, Request, Surface};
 pub(crate) use execute::execute;
 pub use operation::ToolSet;
 pub(crate) use operation::{Access, Entry, Payload, Reach, Route};

@@ -321,8 +321,7 @@ impl Operation for GetPage {
         };
         let found = cx.send_read(request).await?;
         let named = [found.nodes.as_slice(), &found.retired].concat();
-        let mut names = cx.names_of(&named, &[&found.turns], &[]).await;
-        names.keeps_line_breaks = true;
+        let names = cx.names_of(&named, &[&found.turns], &[]).await;
         let length = found.page_length() as usize;
         let (shown, others) = found.nodes.split_at(length.min(found.nodes.len()));
         // Hooks show the page without handles.
@@ -397,8 +396,7 @@ impl Operation for RecallForPrompt {
             ..Default::default()
         };
         let found = cx.send_read(request).await?;
-        let mut names = cx.names_in(&found).await;
-        names.keeps_line_breaks = true;
+        let names = cx.names_in(&found).await;
         let passages = PassageFinder::new(&query);
         let lines_of = |id: &[u8]| -> Vec<ContextLine> {
             let threads = found.threads.iter().filter(|thread| thread.hit_id == id);
@@ -457,6 +455,7 @@ impl Operation for ShowRecalled {
             context: None,
             handles: self.handles.0.iter().map(handle).collect::<Result<_, _>>()?,
             recalled_in: Some(self.project.0),
+            ..Default::default()
         };
         let found = cx.send(request).await?;
         let names = cx.names_of(&found.nodes, &[&found.turns], &[]).await;

@@ -146,7 +146,7 @@ impl Operation for PrimeContext {
                 output.projects_omitted = directory.omitted;
             }
         }
-        notes.extend(caller_note(cx).filter(|_| cx.surface == Surface::Agent));
+        notes.extend(caller_note(cx));
         let rules = rules_of(&found);
         notes.extend((rules.len() > 1).then(|| PRECEDENCE.to_owned()));
         let names = cx.names_of(&found.nodes, &[&found.turns, &found.quotes], &[]).await;

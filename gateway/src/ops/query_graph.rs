@@ -11,7 +11,7 @@ use crate::response::{BYTES_PER_TOKEN, Count, shorten};
 /// How much of the query the response repeats.
 const ECHO_BYTES_MAX: usize = 200;
 const QUERIES_MAX: usize = 5;
-/// The part of an agent's budget that shows what came of the best hit.
+/// The part of a text's budget that shows what came of the best hit.
 const THREAD_ONE_IN: u32 = 3;
 const FOLDED: &str =
     "[and N similar] stands for older notes that differ only in their numbers; a larger token_budget lists them";
@@ -183,14 +183,12 @@ impl Operation for QueryGraph {
             ));
         }
         let (mode, retrieval_mode) = self.retrieval_mode.names();
-        let (queries, compact) = (self.all_queries()?, cx.surface == Surface::Agent);
+        let (queries, compact) = (self.all_queries()?, self.format == RecallFormat::Text);
+        let is_news = cx.walk.as_ref().map(|walk| walk.is_news);
         let wants_thread = compact && matches!(self.order, Order::Relevance);
         // Otherwise hits are merged, dropped or folded into each other here, and the node cannot tell how many fit.
-        let shows_hits_as_they_are = self.format == RecallFormat::Json
-            && !compact
-            && queries.len() == 1
-            && self.node_types.0.is_empty()
-            && cx.walk.is_none();
+        let shows_hits_as_they_are =
+            !compact && queries.len() == 1 && self.node_types.0.is_empty() && cx.walk.is_none();
         let request = wire::QueryRequest {
             json_bytes_max: if shows_hits_as_they_are { self.paging.bytes() } else { 0 },
             scope: Some(self.scope.into_wire()),
@@ -215,17 +213,19 @@ impl Operation for QueryGraph {
                 0
             },
             reply_bytes: if wants_thread { self.paging.bytes() } else { 0 },
-            parses_query: compact,
+            parses_query: true,
             // Whoever names a budget or an order wants the whole series.
             folds_repeats: wants_thread && self.paging.bytes() as usize == BYTES_PER_TOKEN * TOKEN_BUDGET_DEFAULT,
             since: self.since.map(|at| at.0),
             place: self.place.0,
             writer,
-            lists_news: compact,
+            lists_news: is_news != Some(false),
             recorded_until: cx.first_page_stamp(),
+            // Without the hits of the first page, the search for a later one could come to another verdict.
             shown: cx
                 .walk
                 .as_ref()
+                .filter(|walk| !walk.is_news)
                 .map(|walk| walk.position.shown().to_vec())
                 .unwrap_or_default(),
             ..Default::default()
@@ -236,11 +236,8 @@ impl Operation for QueryGraph {
             .interpreted
             .as_ref()
             .is_some_and(|read| read.period_from.or(read.period_to).is_some());
-        let mut names_arguments = compact && has_period && !found.is_news && !is_narrowed;
-        if compact
-            && !is_narrowed
-            && let Some(listed) = Box::pin(super::work_of::find(cx, &request, &found)).await?
-        {
+        let mut names_arguments = has_period && !found.is_news && !is_narrowed;
+        if !is_narrowed && let Some(listed) = Box::pin(super::work_of::find(cx, &request, &found)).await? {
             found = listed;
             names_arguments = true;
         }
@@ -263,6 +260,8 @@ impl Operation for QueryGraph {
         if cx.walk.is_none() && !found.empty_reason.is_empty() {
             count_empty_result(&found.empty_reason);
             (output.empty_reason, output.hint) = (found.empty_reason.clone(), found.hint.clone());
+        } else if cx.walk.is_none() {
+            output.hint.clone_from(&found.hint);
         }
         let passages = PassageFinder::new(&queries.join(" "));
         let names = match self.format {
@@ -312,6 +311,7 @@ impl Operation for QueryGraph {
         reply.answer.read_stamp = found.read_at.map_or(0, |point| point.stamp);
         reply.answer.passages = passages;
         reply.answer.is_weak = found.weak;
+        reply.answer.is_news = found.is_news;
         // News have notes before conversations, so they follow the time only if they are all of one kind.
         let is_by_time = !found.is_news || found.nodes.is_empty() || found.turns.is_empty();
         reply.answer.is_timeline = request.query.trim().is_empty() && is_by_time;
@@ -367,7 +367,7 @@ pub(super) async fn ask(
     Ok(super::merge::merge(replies, request.max_nodes as usize))
 }
 
-/// An agent gets no fields, so the hint has the reason. Its lines have dates, so one remark replaces their marks.
+/// A model reads no fields, so the hint has the reason. Its lines have dates, so one remark replaces their marks.
 fn agent_hint(found: &mut wire::QueryReply) -> String {
     found.nodes.iter_mut().for_each(|hit| hit.outside_period = false);
     found.turns.iter_mut().for_each(|hit| hit.outside_period = false);

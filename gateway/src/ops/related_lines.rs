@@ -15,7 +15,7 @@ output! {
         age: String,
         /// It no longer holds.
         retired?: bool,
-        /// `.all` for a line of the whole team, or for an agent the name of another project. Only a write there supersedes it.
+        /// `.all` for a line of the whole team, or the name of another project. Only a write there supersedes it.
         project?: String,
     }
 }

@@ -5,7 +5,7 @@ use waggle_formats::foreign::{PrivateWords, has_unclosed_private, private_ranges
 use waggle_formats::redaction::PRIVATE_TEXT_REMOVED;
 
 use super::operation::{Entry, ProjectUse};
-use crate::arguments::{Arguments, Surface};
+use crate::arguments::Arguments;
 use crate::fault::Fault;
 
 const PROSE_FIELDS: [&str; 7] = [
@@ -21,7 +21,7 @@ const PROSE_FIELDS: [&str; 7] = [
 const PARAMETER: &str = "parameter";
 
 /// Returns a warning if there was private text.
-pub(super) fn screen(entry: &Entry, surface: Surface, arguments: &mut Arguments) -> Result<Option<String>, Fault> {
+pub(super) fn screen(entry: &Entry, arguments: &mut Arguments) -> Result<Option<String>, Fault> {
     if entry.is_read_only() || entry.is_admin() || entry.project_use == ProjectUse::Imports {
         return Ok(None);
     }
@@ -29,10 +29,9 @@ pub(super) fn screen(entry: &Entry, surface: Surface, arguments: &mut Arguments)
     let (mut has_any, mut private) = (false, PrivateWords::default());
     for (name, value) in arguments.iter_mut() {
         let is_argument = |name: &str| entry.field(name).is_some();
-        if surface != Surface::Rest
-            && value
-                .as_str()
-                .is_some_and(|text| ends_in_markup(name, text, &is_argument))
+        if value
+            .as_str()
+            .is_some_and(|text| ends_in_markup(name, text, &is_argument))
         {
             let what = format!(
                 "field '{name}' ends in the markup of other arguments, so nothing was stored; repeat the call with each \

@@ -4,7 +4,7 @@ use waggle_domain::governance::repositories::ALL;
 use waggle_domain::graph::attributes::MemoryAttributes;
 
 use super::prelude::*;
-use super::quote::{self, KEEP_OUT, LACKS_REQUEST, Quote, WORDS_HIDDEN};
+use super::quote::{KEEP_OUT, LACKS_REQUEST, Quote, WORDS_HIDDEN};
 use super::related_lines::{self, RelatedLine};
 use crate::ops::former_tags::FormerTags;
 
@@ -39,7 +39,7 @@ pub(super) struct StoreNode {
     #[serde(flatten)]
     validity: Validity,
     /// Opaque data for programs
-    #[schemars(extend("x-rest-only" = true))]
+    #[schemars(extend("x-hidden" = true))]
     metadata: Option<Metadata>,
     /// Source turn
     transcript: Option<Text<MESSAGE_BYTES_MAX>>,
@@ -76,7 +76,7 @@ output! {
         possibly_outdated?: Vec<PossibleDuplicate>,
         /// The lines of `superseded`.
         replaced?: Vec<RelatedLine>,
-        /// For a rule or an agent's write: up to five near memories of its project and the whole team, and a retired rule.
+        /// Up to five near memories of its project and the whole team, three of other open projects, and a retired rule.
         nearest?: Vec<RelatedLine>,
         /// What to do with `nearest`.
         hint?: &'static str,
@@ -103,7 +103,7 @@ impl Operation for StoreNode {
         let (tags, attributes) = tags_with(tags, &attributes);
         let request = wire::StoreMemoryRequest {
             attributes,
-            request: quote::text_of(cx, self.request)?,
+            request: self.request.map(|quote| quote.0),
             lists_nearest: related_lines::may_show(cx),
             transcript: self.transcript.map(|text| text.0),
             supersedes: supersedes.into_iter().map(Id::to_vec).collect(),
@@ -111,7 +111,9 @@ impl Operation for StoreNode {
             copy_of: Vec::new(),
             copied_version: 0,
             moves: false,
-            refuses_rivals: cx.surface == Surface::Agent,
+            // A model reads the list in the text and acts on it. A program's writes must not wait for one.
+            waits_for_nearest: cx.format == RecallFormat::Text,
+            is_stated: true,
             span_start: self.span_start,
             span_end: self.span_end,
             context: None,

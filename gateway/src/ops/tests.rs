@@ -5,26 +5,22 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::KeyScopes;
 
 use super::registry;
-use crate::arguments::{Label, Surface, fingerprint, normalize, validate};
+use crate::arguments::{Label, fingerprint, normalize, validate};
 
 const ID: &str = "0197c1f2-7a64-7000-8000-2f1d3c5e7a90";
 
-fn prepare(surface: Surface, tool: &str, given: &Value) -> Result<Value, String> {
+fn prepare(tool: &str, given: &Value) -> Result<Value, String> {
     let (fields, mut arguments) = (
         &registry::find(tool).unwrap().fields,
         given.as_object().unwrap().clone(),
     );
     normalize(fields, &mut arguments);
-    let checked = validate(fields, surface, &arguments, Millis(1_700_000_000_000));
+    let checked = validate(fields, &arguments, Millis(1_700_000_000_000));
     checked.map(Value::from).map_err(|fault| fault.text())
 }
 
 fn check(tool: &str, given: Value, expect: &str) {
-    check_over(Surface::Mcp, tool, given, expect);
-}
-
-fn check_over(surface: Surface, tool: &str, given: Value, expect: &str) {
-    let got = prepare(surface, tool, &given).err().unwrap_or("ok".to_owned());
+    let got = prepare(tool, &given).err().unwrap_or("ok".to_owned());
     assert!(
         got.starts_with(expect),
         "{tool} {given}\n  got    {got}\n  expect {expect}"
@@ -84,20 +80,15 @@ fn arguments_are_read_as_clients_send_them() {
     ] {
         let [sent, meant] = [sent, meant].map(|mut arguments| {
             arguments["query"] = "q".into();
-            prepare(Surface::Mcp, "query_graph", &arguments).unwrap()
+            prepare("query_graph", &arguments).unwrap()
         });
         assert_eq!(sent, meant);
     }
     let misspelt = "validation_failed: unknown field 'sessionId'; did you mean 'session_id'?";
     check("query_graph", json!({"query": "q", "sessionId": "s"}), misspelt);
-    let import = prepare(
-        Surface::Mcp,
-        "import_graph_backup",
-        &json!({"project": "", "content": ""}),
-    )
-    .unwrap();
+    let import = prepare("import_graph_backup", &json!({"project": "", "content": ""})).unwrap();
     assert_eq!((import.get("project"), import.get("content")), (Some(&json!("")), None));
-    let update = prepare(Surface::Mcp, "update_node", &json!({"node_id": ID, "tags": ""})).unwrap();
+    let update = prepare("update_node", &json!({"node_id": ID, "tags": ""})).unwrap();
     assert_eq!(update.get("tags"), None, "only a list clears the tags");
 }
 
@@ -269,38 +260,31 @@ fn fingerprints_ignore_order_and_cursor() {
 #[test]
 fn what_programs_may_say_agents_may_not() {
     let memory = |metadata: Value| json!({"label": "a", "content": "b", "node_type": "fact", "metadata": metadata});
-    check(
-        "store_node",
-        memory(json!({"ticket": 7})),
-        "validation_failed: unknown field 'metadata'; Allowed: label,",
-    );
-    let check = |metadata: Value, expect: &str| check_over(Surface::Rest, "store_node", memory(metadata), expect);
-    check(json!({"ticket": 7, "a": {"b": {"c": {}}}}), "ok");
-    check(json!({}), "ok");
-    check(
+    let check_metadata = |metadata: Value, expect: &str| check("store_node", memory(metadata), expect);
+    check_metadata(json!({"ticket": 7, "a": {"b": {"c": {}}}}), "ok");
+    check_metadata(json!({}), "ok");
+    check_metadata(
         json!("text"),
         "validation_failed: field 'metadata' must be an object, not a string",
     );
-    check(
+    check_metadata(
         json!({"a": {"b": {"c": {"d": {}}}}}),
         "validation_failed: field 'metadata': metadata is nested deeper than 4",
     );
-    check(
+    check_metadata(
         json!({"a": "x".repeat(16_384)}),
         "payload_too_large: field 'metadata' has 16392 bytes; the limit is 16384;",
     );
-    check(
+    check_metadata(
         json!({"a": "b\u{0}"}),
         "validation_failed: field 'metadata' has a NUL character",
     );
-    check_over(
-        Surface::Rest,
+    check(
         "update_edge",
         json!({"edge_id": ID, "weight": 1.5}),
         "validation_failed: field 'weight' is 1.5; the limit is 0 to 1",
     );
-    check_over(
-        Surface::Rest,
+    check(
         "update_edge",
         json!({"edge_id": ID, "weight": 1, "relationship": "updates"}),
         "validation_failed: unknown field 'relationship'; Allowed: edge_id, weight, expected_version",

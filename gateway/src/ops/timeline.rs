@@ -16,19 +16,19 @@ pub(super) struct Timeline {
     /// said: for imports
     order: Option<Clock>,
     /// Only what happened to the lines of the project's page, each with its present text
-    #[schemars(extend("x-rest-only" = true))]
+    #[schemars(extend("x-hidden" = true))]
     lines: bool,
     /// As `lines`, with deletions. A run of those is one event, and so is a run of changes to documents
-    #[schemars(extend("x-rest-only" = true))]
+    #[schemars(extend("x-hidden" = true))]
     activity: bool,
     /// With `activity`, ten or more notes that one writer has changed in one project within a day are one event
-    #[schemars(extend("x-rest-only" = true))]
+    #[schemars(extend("x-hidden" = true))]
     fold: bool,
     /// With `lines` or `activity`, only the changes with this `author`. They are never folded
-    #[schemars(extend("x-rest-only" = true))]
+    #[schemars(extend("x-hidden" = true))]
     author: ScopePart,
     /// Only events up to this time
-    #[schemars(extend("x-rest-only" = true))]
+    #[schemars(extend("x-hidden" = true))]
     until: Option<Time>,
     #[serde(flatten)]
     scope: Scope,

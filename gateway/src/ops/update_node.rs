@@ -2,7 +2,7 @@ use waggle_domain::state::command::UpdateMemory;
 use waggle_domain::state::import::check;
 
 use super::prelude::*;
-use super::quote::{self, KEEP_OUT, LACKS_REQUEST, Quote, WORDS_HIDDEN};
+use super::quote::{KEEP_OUT, LACKS_REQUEST, Quote, WORDS_HIDDEN};
 use super::related_lines::{self, RelatedLine};
 use super::store_node::{Validity, not_blank};
 use crate::ops::former_tags::FormerTags;
@@ -29,13 +29,13 @@ pub(super) struct UpdateNode {
     #[schemars(extend("x-hidden" = true, "x-secret" = true))]
     request: Option<Quote>,
     /// Opaque data for programs; replaces all of it
-    #[schemars(extend("x-rest-only" = true))]
+    #[schemars(extend("x-hidden" = true))]
     metadata: Option<Metadata>,
     /// Removes valid_to, also if another memory has superseded it
-    #[schemars(extend("x-rest-only" = true))]
+    #[schemars(extend("x-hidden" = true))]
     reopen: bool,
     /// Makes a suggestion a line of the project page
-    #[schemars(extend("x-rest-only" = true))]
+    #[schemars(extend("x-hidden" = true))]
     confirm: bool,
 }
 
@@ -46,7 +46,7 @@ output! {
         previous_version: u32,
         #[serde(flatten)]
         readers: Readers,
-        /// For an agent: the text that it replaced, if that was somebody else's edit.
+        /// The text that it replaced, if that was somebody else's edit.
         overwritten?: Option<RelatedLine>,
         possible_duplicates?: Vec<PossibleDuplicate>,
         warnings?: Vec<&'static str>,
@@ -91,10 +91,9 @@ impl Operation for UpdateNode {
             id: self.node_id.to_vec(),
             expected_version: self.expected_version.map(|version| version.0),
             note: self.reason.0,
-            refuses_replaced: cx.surface == Surface::Agent,
             ..changes
         };
-        let quote = quote::text_of(cx, self.request)?;
+        let quote = self.request.map(|quote| quote.0);
         let mut request = crate::hooks::pre_store(cx.app, cx.caller, &cx.call, request).await?;
         let is_quoted = quote.as_ref().is_some_and(|quote| !quote.is_empty());
         request.request = quote;

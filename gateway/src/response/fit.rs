@@ -19,6 +19,9 @@ impl Answer {
                 ..self.complete()
             };
         }
+        if self.plain.is_some() {
+            return self.fit_lines(tokens, seal);
+        }
         let bytes_max = tokens * BYTES_PER_TOKEN;
         let mut sizes = self.sizes_up_to(bytes_max);
         if self.is_best_effort {

@@ -3,10 +3,10 @@
 use serde_json::Value;
 use waggle_language::passage::PassageFinder;
 
-use super::{Answer, BYTES_PER_TOKEN, Fitted, Item, NOTICE, Place, shorten, sorted};
+use super::{Answer, BYTES_PER_TOKEN, Fitted, Item, NOTICE, Place, Seal, shorten};
 use crate::model::time;
 
-/// Lines of a weak result for an agent.
+/// Lines of a weak result.
 const WEAK_LINES_MAX: usize = 3;
 /// Room for the last line.
 const FOOTER_BYTES: usize = 100;
@@ -56,8 +56,8 @@ impl Answer {
         self.passages = PassageFinder::default();
     }
 
-    /// For an agent: the lines alone take the budget, and the last one says how many are left out.
-    pub(crate) fn fit_lines(mut self, tokens: usize) -> Fitted {
+    /// The lines alone take the budget, and the last one says how many are left out.
+    pub(super) fn fit_lines(mut self, tokens: usize, seal: Option<Seal<'_>>) -> Fitted {
         let bytes_max = tokens * BYTES_PER_TOKEN;
         let notes = self.plain.get_or_insert_default();
         if notes.len() > bytes_max / 2 {
@@ -79,26 +79,15 @@ impl Answer {
             (room, lines_left) = (room.saturating_sub(bytes), lines_left.saturating_sub(lines));
             fits
         });
-        let (shown, rest) = self.items.split_at(fitting.count());
-        let mut text = self.plain_text(&sorted(shown)).unwrap_or_default();
-        text += &self.footer(shown, rest);
-        text += &self.closing;
-        Fitted {
-            structured: Value::Object(self.head.clone()),
-            text,
-            link: None,
-            read_at: None,
-            shown: shown.iter().filter_map(|item| item.id).collect(),
-            shown_turns: shown
-                .iter()
-                .filter(|item| !item.line().is_empty())
-                .filter_map(|item| item.turn)
-                .collect(),
-        }
+        let shown = fitting.count();
+        let has_rest = self.items[shown..].iter().any(|item| item.hits() > 0) && !self.is_best_effort;
+        // Only a briefing's further lines are on later pages. A search ends at `max_nodes`.
+        self.build(shown, has_rest || (self.more && self.lines_unread > 0), seal)
     }
 
     /// Says what was left out, and how to get it. An agent that counts from a list must know whether that is whole.
-    fn footer(&self, shown: &[Item], rest: &[Item]) -> String {
+    pub(super) fn footer(&self, shown: usize) -> String {
+        let (shown, rest) = self.items.split_at(shown.min(self.items.len()));
         let left = self.lines_unread + rest.iter().map(Item::hits).sum::<usize>();
         let more = if self.more && self.lines_unread == 0 { "+" } else { "" };
         let (Some(first), Some(last)) = (shown.first(), shown.last()) else {

@@ -290,6 +290,15 @@ impl Steps<'_> {
         };
         let updated = self.app.cluster.call(self.caller, &call, request).await;
         match updated {
+            Ok(reply) if reply.successor.is_some() => {
+                self.done.conflicts.push(VaultConflict {
+                    node_id: Some(update.id.to_string()),
+                    path: update.path.clone(),
+                    reason: "both_changed",
+                    hint: "this memory has been replaced; export again and edit its successor".to_owned(),
+                    ..VaultConflict::default()
+                });
+            }
             Ok(_) => self.done.nodes_updated += 1,
             // Somebody was faster than the plan: both sides changed.
             Err(fault) if fault.code == "version_conflict" || fault.code == "not_found" => {

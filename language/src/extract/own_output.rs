@@ -58,6 +58,7 @@ pub fn mask_own_output(text: &str) -> Cow<'_, str> {
     let mut ranges = json_results(text);
     ranges.extend(text_results(text));
     ranges.extend(bundle_lines(text));
+    ranges.extend(remarks(text));
     if ranges.is_empty() {
         return Cow::Borrowed(text);
     }
@@ -186,6 +187,21 @@ fn text_results(text: &str) -> Vec<Range<usize>> {
             .into_iter()
             .filter(|block| is_result(&text[block.start..block.end])),
     );
+    ranges
+}
+
+/// What the plain-text form says in parentheses above its first item.
+fn remarks(text: &str) -> Vec<Range<usize>> {
+    let mut ranges = Vec::new();
+    let mut remark = None;
+    for (offset, line) in lines(text) {
+        if plain_item_start(line) == Some(0) {
+            ranges.extend(remark.take());
+        } else if !line.starts_with("## ") {
+            let start = line.find('(').filter(|_| line.trim_end().ends_with(')'));
+            remark = start.map(|start| offset + start..offset + line.len());
+        }
+    }
     ranges
 }
 

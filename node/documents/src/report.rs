@@ -115,9 +115,7 @@ impl Held {
         } else {
             "whoever may import it"
         };
-        format!(
-            "{what}; {who} can see and release the page by adding `--release PAGE` to this import. With `--strict`, an import fails while a page is held"
-        )
+        format!("{what}; {who} can see and release the page by adding `--release PAGE` to this import")
     }
 }
 

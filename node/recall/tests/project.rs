@@ -109,7 +109,15 @@ fn every_list(tenant: &Tenant) -> String {
             page(source, &shop(), "", true),
             (composed.briefing.sections, composed.omitted),
             profile(source, &shop(), 0),
-            nearest_to(source, &shop(), &new_rule(source), None, &[], false).memories,
+            nearest_to(
+                source,
+                &shop(),
+                &new_rule(source),
+                None,
+                &[],
+                waggle_recall::briefing::Effort::Thorough,
+            )
+            .memories,
             [all.newest(), all.last_changed(), all.most_linked()],
             all.conflicts(true),
         );
@@ -166,7 +174,15 @@ fn an_old_rule_is_near_its_successor_and_returns_when_it_is_stated_again() {
     store_many(&mut tenant, &mut Random(1), 0, 330);
     let successor = request("Give depths in metres").vector;
     let nearest = tenant.read(None, false, |source| {
-        nearest_to(source, &shop(), &new_rule(source), successor.as_ref(), &[], false).memories
+        nearest_to(
+            source,
+            &shop(),
+            &new_rule(source),
+            successor.as_ref(),
+            &[],
+            waggle_recall::briefing::Effort::Thorough,
+        )
+        .memories
     });
     assert_eq!(nearest[0].content, RULE);
     assert!(!page_of(&tenant).0.contains(&RULE.to_owned()));

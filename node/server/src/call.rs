@@ -329,6 +329,19 @@ impl Call {
         }
     }
 
+    /// Returns once every earlier proposal of this leader has been applied. A linearizable read waits only for committed ones.
+    pub(crate) async fn wait_for_proposals(&self) -> Result<(), CallError> {
+        let without_effect = Proposal {
+            principal: self.principal.clone(),
+            request: None,
+            command: Command::ExpireRequests {
+                before: waggle_domain::base::time::Millis(0),
+            },
+        };
+        self.engine.propose(self.shard, without_effect, self.time_max()).await?;
+        Ok(())
+    }
+
     /// Proposes a command that adds data; refused while the disk is below its reserve.
     pub(crate) async fn propose(&self, command: Command) -> Result<Written, CallError> {
         // Whoever does not lead says who does, whatever its own disk is like.

@@ -40,6 +40,7 @@ mod placement;
 mod prepare_write;
 mod prime;
 mod project_activity;
+mod project_lock;
 mod prompt_links;
 mod query;
 mod quotas;

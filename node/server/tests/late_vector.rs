@@ -36,6 +36,7 @@ async fn the_nearest_memory_is_found_by_keywords_and_the_reply_says_so() {
             content: content.to_owned(),
             kind: Kind::Fact.number().into(),
             lists_nearest,
+            waits_for_nearest: true,
             ..StoreMemoryRequest::default()
         };
         MemoryServiceClient::new(hosted.channel.clone())

@@ -21,6 +21,9 @@ impl Persisted for Erasure {
                 targets: to_messages(targets),
             }),
             Step::ConfirmScrub(erasures) => Case::ConfirmScrub(*erasures),
+            Step::MarkReviewed(ids) => Case::MarkReviewed(pb::erasure::Marks {
+                ids: ids.iter().map(|id| id.bytes().to_vec()).collect(),
+            }),
             Step::Configure {
                 enabled,
                 days,
@@ -55,6 +58,7 @@ impl Persisted for Erasure {
         let step = match need("erasure.step", m.step)? {
             Case::Remove(m) => Step::Remove(from_messages("erasure.targets", m.targets)?),
             Case::ConfirmScrub(erasures) => Step::ConfirmScrub(erasures),
+            Case::MarkReviewed(m) => Step::MarkReviewed(ids("erasure.reviewed", &m.ids, MemoryId::from_bytes)?),
             Case::Configure(m) => Step::Configure {
                 enabled: m.enabled,
                 days: m.days,

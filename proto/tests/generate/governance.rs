@@ -31,6 +31,12 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
         draw.federate(|draw| Action::NoteRules(draw.maybe(Draw::rules)))
     }),
     ("federate_note_pull", |draw| draw.federate(Draw::note_pull)),
+    ("erasure_mark_reviewed", |draw| {
+        Command::Erasure(Box::new(Erasure {
+            tenant: draw.tenant(),
+            step: erasure::Step::MarkReviewed(draw.list(Draw::memory_id)),
+        }))
+    }),
     ("federate_evict", |draw| {
         draw.federate(|draw| Action::Evict(draw.list(Draw::record_key)))
     }),

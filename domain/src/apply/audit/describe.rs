@@ -214,6 +214,7 @@ fn of_erasure(step: &Step) -> Activity {
         Step::Remove(targets) => {
             Activity::new("erase.applied", "delete", "graph").count("targets", targets.len() as u64)
         }
+        Step::MarkReviewed(ids) => Activity::new("erase.reviewed", "update", "node").on(ids.iter().copied()),
         Step::ConfirmScrub(number) => Activity::new("erase.verified", "update", "graph").count("erasure", *number),
         Step::Configure { enabled, days, .. } => Activity::new("retention.policy.updated", "update", "retention")
             .count("enabled", u64::from(*enabled == Some(true)))

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::records::{Projects, Records};
 use crate::apply::conflicts::{conflict_link, has_conflict, in_slot, opposes, periods_overlap, reason_of};
 use crate::apply::transaction::is_open;
+use crate::base::format::FormatVersion;
 use crate::base::id::{LinkId, MemoryId, Principal, derived_uuid};
 use crate::base::kind::{Modality, Relationship};
 use crate::base::time::Millis;
@@ -70,14 +71,23 @@ impl Records<'_, '_> {
     pub(super) fn oppose_successors(&mut self, replaced: MemoryId, successor: MemoryId) {
         let rows = self.tx.rows();
         let now = self.tx.now;
-        let Some(one) = rows.resolved(successor).filter(|one| is_open(one, now)) else {
+        // A site may have replaced its own replacement since.
+        let follows_chains = self.tx.format >= FormatVersion::TENTH;
+        let latest = |id| {
+            if follows_chains {
+                rows.latest_of(id)
+            } else {
+                rows.resolved(id)
+            }
+        };
+        let Some(one) = latest(successor).filter(|one| is_open(one, now)) else {
             return;
         };
         let origin_of = |id| Some(self.get(RecordKey::Memory(id))?.heads.pop()?.id.site);
         let mut rivals = Vec::new();
         for link in rows.links_at(replaced, Memory::LINKS_MAX as usize) {
             let winner = link.resolution.and_then(|decided| decided.winner);
-            if let Some(other) = winner.filter(|id| *id != replaced).and_then(|id| rows.resolved(id))
+            if let Some(other) = winner.filter(|id| *id != replaced).and_then(latest)
                 && is_open(&other, now)
                 && other.scope.project_key() == one.scope.project_key()
                 && other.statement.exact != one.statement.exact

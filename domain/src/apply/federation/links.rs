@@ -95,7 +95,9 @@ impl Records<'_, '_> {
             }
         }
         if let Some(winner) = winner.filter(|_| self.tx.format >= FormatVersion::EIGHTH) {
-            self.oppose_successors(if winner == source { target } else { source }, winner);
+            let replaced = if winner == source { target } else { source };
+            self.oppose_successors(replaced, winner);
+            self.settle_own_edit(replaced);
         }
     }
 

@@ -261,9 +261,16 @@ impl Records<'_, '_> {
             enter_session(self.tx, &new.scope, new.recorded_at);
         }
         let is_reworded = new.statement != old.statement;
+        let is_edited = old.is_replaced(self.tx.now) && old.differs_from(Some(&new.label), Some(&new.content));
+        let has_new_successor = new.superseded_by.is_some() && new.superseded_by != old.superseded_by;
         self.tx.change_memory(&old, new, ChangeReason::Import);
         if is_reworded {
             crate::apply::conflicts::refresh_reasons(self.tx, id);
+        }
+        if has_new_successor {
+            self.settle_own_edit(id);
+        } else if is_edited {
+            self.settle_peers_edit(id);
         }
     }
 

@@ -1,9 +1,12 @@
 //! Brings an item back from the trash, with the evidence and links that went with it.
 
 use super::{reinstate, retire_again};
-use crate::apply::transaction::Transaction;
+use crate::apply::conflicts::{conflict_link, has_conflict};
+use crate::apply::links::is_full;
+use crate::apply::transaction::{Transaction, is_open};
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, Item, MemoryId};
+use crate::base::kind::Relationship;
 use crate::base::removal_flag::RemovalFlag;
 use crate::base::scope::Scope;
 use crate::federation::RecordKey;
@@ -177,6 +180,24 @@ fn dependents(tx: &mut Transaction<'_>, parent: ErasedId, batch: u64) {
     }
 }
 
+/// While a replacement was in the trash, somebody has replaced the original again. A person must choose between the two.
+fn oppose_later_successor(tx: &mut Transaction<'_>, original: MemoryId, returned: MemoryId) {
+    let rows = tx.rows();
+    let (Some(one), Some(other)) = (rows.latest_of(returned), rows.latest_successor(original)) else {
+        return;
+    };
+    let can_oppose = |memory: &Memory| is_open(memory, tx.now) && !is_full(tx, memory.id);
+    if one.statement.exact != other.statement.exact
+        && one.scope.project_key() == other.scope.project_key()
+        && can_oppose(&one)
+        && can_oppose(&other)
+        && !has_conflict(tx, one.id, other.id)
+    {
+        let link = conflict_link(tx, Relationship::Contradicts, other.id, one.id, String::new());
+        tx.insert_link(link);
+    }
+}
+
 /// A replacement that returns closes the original again, unless something else has replaced that since.
 fn close_again(tx: &mut Transaction<'_>, link: &Link) {
     let Some(Resolution {
@@ -188,6 +209,9 @@ fn close_again(tx: &mut Transaction<'_>, link: &Link) {
     else {
         return;
     };
+    if tx.format >= FormatVersion::TENTH {
+        oppose_later_successor(tx, link.other_end(winner), winner);
+    }
     let Some(loser) = tx
         .rows()
         .memory(link.other_end(winner))

@@ -1,5 +1,5 @@
 //! The memories that an erasure's report names: every one that is not wholly the erased party's and that the erasure may concern.
-//! This asks who appears in a memory, and never who wrote which text. Apply does not use it.
+//! This asks who appears in a memory, and never who wrote which text. Apply does not use the lists.
 
 use std::collections::BTreeSet;
 
@@ -9,9 +9,11 @@ use super::select::Cursor;
 use crate::base::id::{MemoryId, Principal};
 use crate::base::kind::Confidence;
 use crate::base::owner::person_of;
+use crate::base::removal_flag::RemovalFlag;
+use crate::base::time::Millis;
 use crate::federation::{RecordKey, site_of};
 use crate::governance::erasure::Target;
-use crate::governance::erasure::record::Name;
+use crate::governance::erasure::record::{Name, SelectorKind};
 use crate::governance::repositories::ALL;
 use crate::graph::attributes::Provenance;
 use crate::graph::memory::{ChangeReason, Memory, Version};
@@ -226,6 +228,21 @@ impl Search<'_> {
             Name::Session { .. } | Name::Author(_) => person_of(&key).is_none(),
             _ => false,
         })
+    }
+}
+
+impl TenantRows<'_> {
+    /// The time of the latest erasure that can leave memories to review. One by text takes whole memories.
+    pub(crate) fn last_erasure_by_name(&self) -> Millis {
+        let (records, ..) = self.erasure_records(None, usize::MAX);
+        let by_name = records.iter().filter(|record| record.kind == SelectorKind::Name);
+        by_name.map(|record| record.at).max().unwrap_or_default()
+    }
+
+    /// Leaves out the memories that an administrator has reviewed since then.
+    pub fn keep_unreviewed(&self, ids: &mut BTreeSet<MemoryId>) {
+        let erased_at = self.last_erasure_by_name();
+        ids.retain(|id| !self.has_flag(RemovalFlag::Reviewed(*id, erased_at)));
     }
 }
 

@@ -44,6 +44,14 @@ pub(crate) struct EraseConversation {
 }
 
 #[derive(Deserialize, JsonSchema)]
+pub(crate) struct MarkReviewed {
+    /// Required for an operator. Default: the caller's tenant
+    tenant_id: Name<NAME_BYTES_MAX>,
+    /// Memories that have no erased words
+    memory_ids: List<Text<NAME_BYTES_MAX>, IDS_PER_CALL_MAX>,
+}
+
+#[derive(Deserialize, JsonSchema)]
 pub(crate) struct GetErasure {
     /// Required for an operator. Default: the caller's tenant
     tenant_id: Name<NAME_BYTES_MAX>,
@@ -118,6 +126,11 @@ output! {
         next: Option<String>,
     }
 
+    pub(crate) struct Reviewed {
+        tenant_id: String,
+        reviewed: Vec<String>,
+    }
+
     pub(crate) struct UnscrubbedNode {
         node: u64,
         reason: String,
@@ -148,9 +161,13 @@ impl Operation for Erase {
             }
             _ => Vec::new(),
         };
+        let mut memory_id = self.memory_id;
+        if let Some(given) = &mut memory_id {
+            *given = Box::pin(full_id(cx, &tenant, given)).await?;
+        }
         let given = [
             self.whole_project.map(Selector::WholeProject),
-            self.memory_id.map(Selector::MemoryId),
+            memory_id.map(Selector::MemoryId),
             self.session_id.map(Selector::SessionId),
             self.author.map(Selector::Author),
             self.pattern.map(Selector::Pattern),
@@ -258,6 +275,51 @@ impl Operation for GetErasure {
     }
 }
 
+/// The ID that a handle stands for, also in the trash. Any other text is returned as it is.
+async fn full_id(cx: &Context<'_>, tenant: &TenantId, given: &str) -> Result<String, Fault> {
+    let Some(handle) = waggle_domain::base::handle::Handle::parse(given) else {
+        return Ok(given.to_owned());
+    };
+    let request = wire::ResolveHandlesRequest {
+        handles: vec![handle.0],
+        finds_removed: true,
+        ..Default::default()
+    };
+    let mut caller = cx.caller.on_tenant(tenant);
+    caller.identity.is_privileged = true;
+    let found = cx.app.cluster.call(&caller, &cx.call, request).await?;
+    Ok(ids(&found.ids).concat())
+}
+
+impl Operation for MarkReviewed {
+    type Output = Reviewed;
+    const TITLE: &str = "Record a review";
+    const DESCRIPTION: &str =
+        "Take memories off the list of those to review, until an author or a session is erased again.";
+    const EFFECT: Effect = Effect::IdempotentWrite;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        let tenant = target(cx, &self.tenant_id.0).await?;
+        let mut request = wire::ErasureStatusRequest::default();
+        for given in &self.memory_ids.0 {
+            let full = Box::pin(full_id(cx, &tenant, &given.0)).await?;
+            let Ok(id) = uuid::Uuid::try_parse(&full) else {
+                return Err(Fault::validation(
+                    "memory_ids",
+                    "field 'memory_ids' takes only IDs of memories",
+                ));
+            };
+            request.reviewed.push(id.as_bytes().to_vec());
+        }
+        let reviewed = ids(&request.reviewed);
+        send_to(cx, &tenant, request).await?;
+        Ok(Reply::from(Reviewed {
+            tenant_id: tenant.to_string(),
+            reviewed,
+        }))
+    }
+}
+
 impl Operation for ListToReview {
     type Output = ReviewPage;
     const TITLE: &str = "List what erasures left to review";
@@ -267,8 +329,8 @@ impl Operation for ListToReview {
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let tenant = target(cx, &self.tenant_id.0).await?;
         let request = wire::ErasureStatusRequest {
-            context: None,
             review_after: Some(self.after.unwrap_or_default()),
+            ..Default::default()
         };
         let reply = send_to(cx, &tenant, request).await?;
         Ok(Reply::from(ReviewPage {

@@ -48,7 +48,7 @@ output! {
         listed: bool,
         description?: String,
         other_names?: Vec<String>,
-        /// With `person`: `read`, `write`, or `provider` if a group of the identity provider decides. A key's rules can narrow it.
+        /// With `person`: `read`, `write`, or `provider` if a group of the identity provider decides. The scopes and rules of their keys count too.
         right?: &'static str,
     }
 
@@ -260,6 +260,31 @@ impl Directory {
     }
 }
 
+/// A person's valid keys, which also limit the sign-ins that began with them. Empty if a provider's grant may allow more.
+async fn only_keys(cx: &Context<'_>, person: &Person) -> Result<Vec<wire::KeyInfo>, Fault> {
+    if person.credentials.iter().any(|one| !one.author.starts_with("key:")) {
+        return Ok(Vec::new());
+    }
+    let request = wire::ListKeysRequest {
+        tenant_id: target(cx, "").await?.to_string(),
+        person: person.id.clone(),
+        ..Default::default()
+    };
+    let mut keys = cx.send_meta(request).await?.keys;
+    keys.retain(|key| key.revoked_at.is_none() && key.expires_at.is_none_or(|end| end > cx.now.0));
+    Ok(keys)
+}
+
+fn key_allows(key: &wire::KeyInfo, right: Right, project: &str) -> bool {
+    let scope = if right == Right::Write {
+        waggle_domain::cluster::meta::KeyScopes::GRAPH_WRITE
+    } else {
+        waggle_domain::cluster::meta::KeyScopes::GRAPH_READ
+    };
+    let is_allowed = |rules: Option<Permissions>| rules.is_none_or(|rules| rules.allows_project(right, project));
+    key.granted_scopes().contains(scope) && key.permissions().is_ok_and(is_allowed)
+}
+
 /// `None` if the person cannot read the project.
 fn right_in(view: &Permissions, project: &Project) -> Option<&'static str> {
     let has_provider_group = project.members.iter().any(|member| member.kind == "provider_group");
@@ -288,8 +313,14 @@ impl Operation for ListProjects {
         if let Some(given) = &self.person {
             let person = directory.person("person", &given.0)?;
             let view = directory.view_of(&person.id, &person.groups);
+            let keys = Box::pin(only_keys(cx, person)).await?;
             for project in projects.iter_mut().filter(|_| person.removed_at.is_none()) {
-                project.right = right_in(&view, project).unwrap_or_default();
+                let allows = |right| keys.is_empty() || keys.iter().any(|key| key_allows(key, right, &project.name));
+                project.right = match right_in(&view, project) {
+                    Some(right) if allows(Right::Write) => right,
+                    Some(_) if allows(Right::Read) && view.allows_project(Right::Read, &project.name) => "read",
+                    _ => "",
+                };
             }
             projects.retain(|project| !project.right.is_empty());
         }

@@ -46,7 +46,7 @@
 // 49c0c4115d4724c4 list_trash
 // b928ef2c746dae98 list_turns
 // ea57bc28d5ba0c16 memory_capabilities
-// b22f89641f865f7f memory_replay
+// 1916f03446435a78 memory_replay
 // 5e3fceb504234426 name_authors
 // 9cab94dd24cde69f prime_context
 // b4a0e7c4fd323cbf query_graph
@@ -2088,6 +2088,7 @@ export interface components {
             memory_id: string;
             partial: boolean;
             sections?: components["schemas"]["BriefNode"][];
+            text?: string;
             walk_truncated: boolean;
         };
         ReplayEntry: {
@@ -4263,6 +4264,7 @@ export interface operations {
                     around?: number | null;
                     cursor?: string | null;
                     depth?: number | null;
+                    format?: "json" | "text";
                     full?: boolean;
                     memory_id: string;
                     token_budget?: number;

@@ -33,7 +33,7 @@ use summary::Class;
 pub use changes::{recently_retired, stored_since};
 pub use failures::{RecurringFailure, recurring_failures};
 pub use messages::{newest_messages, quotable_messages};
-pub use nearest::{Nearest, nearest_retired, nearest_to};
+pub use nearest::{Effort, Nearest, nearest_retired, nearest_to};
 pub use page::{Page, page};
 pub(crate) use people::is_others_taste;
 pub use profile::{ProfileLine, profile};

@@ -14,7 +14,7 @@ use waggle_domain::graph::memory::{Memory, Vector};
 use super::relevance::read_line;
 use super::summary::{Class, Summary};
 use super::{candidates, has_wider_copy};
-use crate::index::{Filter, StateFilter};
+use crate::index::{Filter, Items, StateFilter};
 use crate::pipeline::{Request, Source};
 use crate::project::{Candidate, ranked, select};
 use crate::rank::durability::cosine;
@@ -29,6 +29,18 @@ const RULE_MIN: f32 = 0.12;
 const FACT_MIN: f32 = 0.3;
 /// Lower than any cosine.
 const NO_VECTOR: f32 = -2.0;
+
+/// The candidates of a quick comparison, in the own project and in the others.
+const QUICK_MAX: usize = 12;
+
+/// Which memories a new one is compared with.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effort {
+    /// Those that the index finds for its vector. The cost does not grow with the project.
+    Quick,
+    /// All, and those without a vector by their words.
+    Thorough,
+}
 
 /// What a write is shown.
 #[derive(Default)]
@@ -45,11 +57,12 @@ struct Probe<'a> {
     vectors: Vec<&'a Vector>,
     is_rule: bool,
     floor: f32,
+    effort: Effort,
 }
 
 /// The memories of its project and of the whole team that are nearest to one that was just written.
 ///
-/// With `with_open_projects`, the other open projects in the index count too, if the memory is in an open one.
+/// The other open projects in the index count too, if the memory is in an open one.
 /// Marketing may store a new price whose old one is a note of Sales. The writer of a private note is shown no such line, because
 /// replacing that would publish their text.
 pub fn nearest_to(
@@ -58,16 +71,16 @@ pub fn nearest_to(
     written: &Memory,
     vector: Option<&Vector>,
     except: &[MemoryId],
-    with_open_projects: bool,
+    effort: Effort,
 ) -> Nearest {
     let settings = source.rows.project_settings();
     let own = request.scope.project_key();
     let mut others = Vec::new();
-    if with_open_projects && is_open(&settings, &own) {
+    if is_open(&settings, &own) {
         let keys = source.index.read().project_keys();
         others.extend(keys.into_iter().filter(|key| *key != own && is_open(&settings, key)));
     }
-    nearest(source, request, &Probe::of(written, vector), except, others)
+    nearest(source, request, &Probe::of(written, vector, effort), except, others)
 }
 
 fn is_open(settings: &Projects, key: &str) -> bool {
@@ -78,14 +91,43 @@ fn is_open(settings: &Projects, key: &str) -> bool {
 }
 
 impl<'a> Probe<'a> {
-    fn of(written: &'a Memory, vector: Option<&'a Vector>) -> Self {
+    fn of(written: &'a Memory, vector: Option<&'a Vector>, effort: Effort) -> Self {
         let is_rule = written.attributes().is_binding(written.kind);
         Self {
             text: &written.content,
             vectors: Vec::from_iter(vector),
             is_rule,
             floor: if is_rule { RULE_MIN } else { FACT_MIN },
+            effort,
         }
+    }
+
+    /// The memories that pass a filter, and that the new one may replace.
+    fn candidates(&self, source: Source<'_>, request: &Request, filter: Filter) -> Vec<Candidate> {
+        let is_wanted = |summary: &Summary| self.may_replace(summary, request);
+        let (Effort::Quick, [vector]) = (self.effort, self.vectors.as_slice()) else {
+            return select(source.rows, source.index, &filter, &is_wanted);
+        };
+        let filter = Filter {
+            items: Items::Memories,
+            ..filter
+        };
+        let vector_of = |item| source.rows.vector(item);
+        let near = source
+            .index
+            .read()
+            .nearest_stored(self.text, vector, &filter, QUICK_MAX, &vector_of);
+        let mut found = Vec::new();
+        for (item, cosine) in near {
+            if let Item::Memory(id) = item
+                && cosine >= self.floor
+                && let Some(memory) = source.rows.memory(id)
+            {
+                found.push(Candidate::of(source.rows, &memory));
+            }
+        }
+        found.retain(|candidate| is_wanted(&candidate.summary));
+        found
     }
 
     fn may_replace(&self, summary: &Summary, request: &Request) -> bool {
@@ -106,6 +148,7 @@ pub fn nearest_retired(source: Source<'_>, request: &Request, vectors: &[&Vector
         vectors: vectors.to_vec(),
         is_rule: true,
         floor: RETIRED_MIN,
+        effort: Effort::Thorough,
     };
     let found = retired(source, request, &probe, RETIRED_MIN).into_iter();
     found.filter_map(|id| source.rows.memory(id)).take(LINES_MAX).collect()
@@ -119,8 +162,7 @@ fn nearest(
     except: &[MemoryId],
     other_projects: Vec<String>,
 ) -> Nearest {
-    let is_wanted = |summary: &Summary| probe.may_replace(summary, request);
-    let mut all = select(source.rows, source.index, &replaceable(request), &is_wanted);
+    let mut all = probe.candidates(source, request, replaceable(request));
     let own = BTreeSet::from_iter(all.iter().map(|line| line.id));
     if !other_projects.is_empty() {
         let filter = Filter {
@@ -128,7 +170,7 @@ fn nearest(
             projects: Some(other_projects),
             ..Filter::current(request.now)
         };
-        all.extend(select(source.rows, source.index, &filter, &is_wanted));
+        all.extend(probe.candidates(source, request, filter));
     }
     all.retain(|line| !except.contains(&line.id) && !has_wider_copy(source, line));
     let (scored, is_by_keywords) = by_similarity(source, &all, probe);

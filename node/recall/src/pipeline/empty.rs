@@ -20,6 +20,7 @@ pub struct Empty {
 impl Empty {
     /// The reason while the index loads.
     pub(crate) const WARMING: &str = "index_warming";
+    pub(crate) const ALL_CLOSED: &str = "all_closed";
 }
 
 pub(super) fn explain(cx: &Context<'_>, found: &IndexAnswer) -> Empty {
@@ -74,7 +75,7 @@ pub(super) fn explain(cx: &Context<'_>, found: &IndexAnswer) -> Empty {
         );
     }
     if counts.removed_closed > 0 {
-        return empty("all_closed", widen);
+        return empty(Empty::ALL_CLOSED, widen);
     }
     if counts.removed_scheduled > 0 {
         return empty("all_scheduled", widen);
@@ -98,11 +99,16 @@ pub(crate) fn unknown_project(rows: TenantRows<'_>, project: &str) -> Option<Str
         return Some(why);
     }
     let settings = rows.project_settings();
-    let project = settings.shown(project);
-    let known = rows
-        .projects(1_000)
-        .into_iter()
-        .map(|known| settings.shown(&known.name).to_owned());
+    // A name that is not listed has been taken for one of the caller's personal projects. The caller knows only the name.
+    let as_given = |stored: &str| match (
+        waggle_domain::base::owner::person_of(stored),
+        stored.splitn(3, '/').nth(2),
+    ) {
+        (Some(_), Some(name)) => name.to_owned(),
+        _ => settings.shown(stored).to_owned(),
+    };
+    let project = &as_given(project);
+    let known = rows.projects(1_000).into_iter().map(|known| as_given(&known.name));
     Some(match similar_names(project, known).as_slice() {
         [] => format!("no project '{project}' is known"),
         similar => format!("no project '{project}' is known; similar: {}", similar.join(", ")),

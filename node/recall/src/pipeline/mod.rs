@@ -34,7 +34,8 @@ mod withdrawn;
 use std::collections::BTreeMap;
 
 use parking_lot::RwLock;
-use waggle_domain::base::id::{Item, MemoryId};
+use waggle_domain::base::id::{Item, MemoryId, TurnId};
+use waggle_domain::base::kind::Role;
 use waggle_domain::state::tables::typed::TenantRows;
 
 use crate::index::{Candidates, Filter, ListedActivity, TenantIndex};
@@ -80,6 +81,22 @@ pub fn newest(source: Source<'_>, request: &Request) -> Vec<Item> {
     let cx = Context::new(source, request);
     let index = source.index.read();
     index.newest(&cx.filter, cx.rows.permissions(), request.limit)
+}
+
+/// Those of the [`newest`] turns that have this role in a coding client's conversation. It reads no row.
+pub fn newest_of_coding_clients(source: Source<'_>, request: &Request, role: Role) -> Vec<TurnId> {
+    let items = newest(source, request);
+    let index = source.index.read();
+    let mut found = Vec::new();
+    for item in items {
+        if let Item::Turn(id) = item
+            && let Some(turn) = index.coding_turn(id)
+            && (turn.is_by_user, turn.is_by_tool) == (role == Role::User, role == Role::Tool)
+        {
+            found.push(id);
+        }
+    }
+    found
 }
 
 /// The filter of what is current in a request's scope, whatever its query asks for.

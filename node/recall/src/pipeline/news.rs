@@ -53,7 +53,7 @@ pub fn instead_of(source: Source<'_>, request: &Request, found: &Recall) -> Opti
         .narrowing
         .as_ref()
         .is_some_and(|narrowing| narrowing.has_place || narrowing.is_exact);
-    if is_filtered || has_place || request.items != Items::Both || request.recorded_by().is_some() {
+    if is_filtered || has_place || request.items != Items::Both || request.known_at.is_some() {
         return None;
     }
     let cx = Context::new(source, request);
@@ -83,7 +83,12 @@ pub fn instead_of(source: Source<'_>, request: &Request, found: &Recall) -> Opti
         }
         return list(&cx, period, found);
     }
-    if subject.is_empty() || (is_unanswered && cx.filter.period.is_some()) {
+    // That the subject's memory has been retired is an answer too.
+    let is_retired = found
+        .empty
+        .as_ref()
+        .is_some_and(|empty| empty.reason == super::Empty::ALL_CLOSED);
+    if subject.is_empty() || (is_unanswered && !is_retired && cx.filter.period.is_some()) {
         return list(&cx, period, found);
     }
     None
@@ -168,6 +173,11 @@ impl List<'_, '_> {
         self.is_cut = true;
     }
 
+    /// Only lines of text stand for many changes. A program gets each.
+    fn folds(&self) -> bool {
+        self.writer.is_none() && self.cx.request.compact
+    }
+
     /// Returns whether it read the memory. What was deleted is no news, because it is to be forgotten.
     fn add_change(&mut self, change: &Change) -> bool {
         let cx = self.cx;
@@ -185,7 +195,7 @@ impl List<'_, '_> {
             .groups
             .get(&group)
             .is_some_and(|(_, count)| *count >= FOLDED_READ_MAX);
-        if self.writer.is_none() && (is_section || is_large) {
+        if self.folds() && (is_section || is_large) {
             self.count(group, change.memory);
             return false;
         }
@@ -269,7 +279,7 @@ impl List<'_, '_> {
     /// Folded lines come first, because they are few, and conversations last, because they are long.
     fn finish(mut self, total_in_scope: u64) -> Option<News> {
         let cx = self.cx;
-        let folds = self.writer.is_none();
+        let folds = self.folds();
         self.groups
             .retain(|(_, _, is_section), (_, count)| folds && (*is_section || *count >= FOLDED_MIN));
         let mut imports = BTreeMap::new();

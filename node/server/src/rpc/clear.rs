@@ -230,7 +230,32 @@ fn counts_of_all(rows: TenantRows<'_>, targets: &[ClearTarget]) -> Cleared {
     for target in targets {
         add(&mut sum, counts(rows, target));
     }
+    // A project's counters have only the links that start there, and those that end there go too.
+    let mut links = BTreeSet::new();
+    for target in targets {
+        let ClearTarget::Project(name) = target else { return sum };
+        add_links(rows, &name_key(name), &mut links);
+    }
+    sum.links = u64::try_from(links.len()).unwrap_or(u64::MAX);
     sum
+}
+
+fn add_links(rows: TenantRows<'_>, key: &str, links: &mut BTreeSet<LinkId>) {
+    let mut after = None;
+    loop {
+        let page = rows.memories_of_project(key, after, PAGE);
+        for (_, id) in &page {
+            links.extend(
+                rows.links_at(*id, Memory::LINKS_MAX as usize)
+                    .iter()
+                    .map(|link| link.id),
+            );
+        }
+        if page.len() < PAGE {
+            return;
+        }
+        after = page.last().copied();
+    }
 }
 
 /// What a clearing would erase: from counters, but for a session, whose memories are looked at.

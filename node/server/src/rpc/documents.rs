@@ -9,13 +9,13 @@ use std::sync::Arc;
 use moka::sync::Cache;
 use waggle_documents::Guards;
 use waggle_domain::base::id::TenantId;
-use waggle_domain::base::scope::Scope;
 use waggle_domain::governance::permissions::Right;
 use waggle_domain::state::command::Command;
 use waggle_domain::state::sections::ChangeSections;
 use waggle_formats::vault::documents::{SOURCE_NAME_BYTES_MAX, Source};
 use waggle_proto::wire;
 
+use super::project_lock::ProjectLock;
 use crate::call::{Call, ReadAccess};
 use crate::error::CallError;
 use crate::guards::access::WriteAccess;
@@ -58,19 +58,13 @@ async fn may_read(call: &Call, project: &str) -> Result<bool, CallError> {
 
 /// Plans are made on all rows, because the marks of removals belong to no project. So the caller is checked before that.
 /// Returns the lock that keeps two imports from planning against the same state.
-async fn begin_write(call: &Call, source: &Source) -> Result<tokio::sync::OwnedMutexGuard<()>, CallError> {
+async fn begin_write(call: &Call, source: &Source) -> Result<ProjectLock, CallError> {
     call.check_leads()?;
     if source.project.trim().is_empty() && !call.is_for_team {
         return Err(CallError::invalid("project", "documents need a project"));
     }
     WriteAccess::of(call).await?.require(&source.project)?;
-    let scope = Scope {
-        project: source.project.clone(),
-        ..Scope::default()
-    };
-    let lock = super::store_memory::rivals::lock_project(call, &scope).await;
-    call.linearize().await?;
-    Ok(lock)
+    ProjectLock::take(call, &source.project).await
 }
 
 /// Whoever removes sections or overrules corrections must be able to see them.

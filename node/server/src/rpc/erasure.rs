@@ -77,6 +77,10 @@ impl ErasureService for ErasureCalls {
     ) -> Result<Response<ErasureStatusReply>, Status> {
         let request = request.into_inner();
         let call = self.begin(request.context).await?;
+        if !request.reviewed.is_empty() {
+            erase::mark_reviewed(&call, &request.reviewed).await?;
+            return Ok(Response::new(ErasureStatusReply::default()));
+        }
         Ok(Response::new(match request.review_after {
             Some(after) => erase::left_to_review(&call, &after).await?,
             None => ErasureStatusReply {

@@ -58,6 +58,11 @@ fn search_texts(watch: &Watch) -> Vec<String> {
         .collect()
 }
 
+/// Whether a private note may hide words in conversations. A program that quotes no request changes only what it names.
+pub(super) fn may_hide(call: &Call, quote: Option<&str>) -> bool {
+    call.is_agent || quote.is_some_and(|quote| !quote.is_empty())
+}
+
 pub(super) fn check_quote(quote: Option<&str>) -> Result<(), CallError> {
     if quote.is_some_and(|quote| quote.len() > QUOTE_BYTES_MAX) {
         return Err(CallError::invalid(

@@ -15,7 +15,7 @@ use waggle_proto::wire::{self, ResolveHandlesReply, ResolveHandlesRequest};
 use waggle_recall::index::TenantIndex;
 
 use super::views;
-use crate::call::Call;
+use crate::call::{Call, ReadAccess};
 use crate::engine::Engine;
 use crate::engine::indexes::Reach;
 use crate::error::CallError;
@@ -36,7 +36,14 @@ pub(super) async fn handle(
     let handles: Vec<Handle> = request.handles.into_iter().map(Handle).collect();
     match request.recalled_in {
         Some(project) => recalled(&call, name_key(&project), handles).await,
-        None => resolve(&call, handles).await,
+        None if request.finds_removed => Box::pin(resolve_again(&call, handles)).await,
+        None => match resolve(&call, handles.clone()).await {
+            // The request is a repetition, and may have deleted or merged what it names.
+            Err(error) if !error.is_transient() && matches!(call.first_outcome().await, Ok(Some(_))) => {
+                Box::pin(resolve_again(&call, handles)).await
+            }
+            resolved => resolved,
+        },
     }
 }
 
@@ -104,6 +111,24 @@ async fn resolve(call: &Call, handles: Vec<Handle>) -> Result<ResolveHandlesRepl
         })
     })
     .await
+}
+
+/// Also finds removed items. That reads every record of a removal, which only an erasure or a repeated write is worth.
+async fn resolve_again(call: &Call, handles: Vec<Handle>) -> Result<ResolveHandlesReply, CallError> {
+    let wanted = handles.clone();
+    let all = call.with_access(ReadAccess::WholeTenant);
+    let removed = all.read(move |_, rows| Ok(rows.removed_with_handles(&wanted))).await?;
+    let mut reply = ResolveHandlesReply::default();
+    for handle in handles {
+        match resolve(call, vec![handle]).await {
+            Ok(live) => reply.ids.extend(live.ids),
+            Err(error) => {
+                let id = removed.iter().find(|id| Handle::of(*id) == handle).ok_or(error)?;
+                reply.ids.push(id.to_vec());
+            }
+        }
+    }
+    Ok(reply)
 }
 
 /// Hooks recall from a project, and from the reader's preferences in all others.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use waggle_domain::base::id::{Item, MemoryId};
+use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::kind::Role;
 use waggle_domain::base::owner::{is_end_user, person_of};
 use waggle_domain::base::scope::Scope;
@@ -19,9 +19,9 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::passage::PassageFinder;
 use waggle_language::text::cues::informative_terms;
 use waggle_proto::wire;
-use waggle_recall::briefing::{is_suggestion, nearest_to, whole_sentence};
+use waggle_recall::briefing::{Effort, is_suggestion, nearest_to, whole_sentence};
 use waggle_recall::index::Items;
-use waggle_recall::pipeline::{Request, Source, newest};
+use waggle_recall::pipeline::{Request, Source, newest_of_coding_clients};
 use waggle_recall::rank::durability::cosine;
 
 use super::views;
@@ -96,21 +96,18 @@ pub(super) async fn nearest(
     written: MemoryId,
     vector: Option<Vector>,
     mut except: Vec<MemoryId>,
+    effort: Effort,
 ) -> Option<Neighbours> {
     wait_for_index(call, &scope).await?;
     except.push(written);
-    let (shard, is_agent) = (call.shard, call.is_agent);
+    let shard = call.shard;
     let found = call.read(move |engine, rows| {
         let Some(written) = rows.memory(written) else {
             return Ok(Neighbours::default());
         };
-        let reach = if is_agent {
-            Reach::ProjectAndLoaded(scope.project_key())
-        } else {
-            Reach::Project(scope.project_key())
-        };
+        let reach = Reach::ProjectAndLoaded(scope.project_key());
         with_reach(engine, rows, shard, &scope, &reach, |source, request| {
-            let nearest = nearest_to(source, &request, &written, vector.as_ref(), &except, is_agent);
+            let nearest = nearest_to(source, &request, &written, vector.as_ref(), &except, effort);
             Neighbours {
                 lines: nearest
                     .memories
@@ -168,16 +165,31 @@ pub(super) fn sentence_entries(engine: &Engine, rows: TenantRows<'_>, memory: &M
     facts.entries(&memory.label, &memory.content)
 }
 
-/// The caller's turns among the newest, from half an hour before a moment on, newest first.
-pub(super) fn recent_turns(caller: &Call, source: Source<'_>, mut request: Request, at: Millis) -> Vec<Turn> {
+/// The caller's turns of one role among the newest of coding clients, from half an hour before a moment on, newest first.
+pub(super) fn recent_turns<'a>(
+    caller: &'a Call,
+    source: Source<'a>,
+    mut request: Request,
+    role: Role,
+    at: Millis,
+) -> impl Iterator<Item = Turn> + 'a {
     request.items = Items::Turns;
     request.limit = TURNS_READ_MAX;
-    let turns = newest(source, &request).into_iter().filter_map(|item| match item {
-        Item::Turn(id) => source.rows.turn_row(id),
-        Item::Memory(_) => None,
-    });
-    let recent = turns.take_while(|turn| turn.observed_at >= at.plus(-EPISODE_AGE_MAX));
-    recent.filter(|turn| caller.is_own(&turn.author)).collect()
+    let ids = newest_of_coding_clients(source, &request, role);
+    let turns = ids.into_iter().filter_map(move |id| source.rows.turn_row(id));
+    let recent = turns.take_while(move |turn| turn.observed_at >= at.plus(-EPISODE_AGE_MAX));
+    recent.filter(|turn| caller.is_own(&turn.author))
+}
+
+/// False for a project without any conversation, whose writes then need no search for the caller's prompts.
+pub(super) async fn may_have_turns(call: &Call, scope: &Scope) -> Result<bool, CallError> {
+    let key = scope.project_key();
+    let all = call.with_access(crate::call::ReadAccess::WholeTenant);
+    all.read_few(move |_, rows| {
+        let has_turns = |key: &String| rows.project(key).is_some_and(|project| project.counters.turns > 0);
+        Ok(key.is_empty() || has_turns(&key) || rows.joined_keys(&key).iter().any(has_turns))
+    })
+    .await
 }
 
 /// The branch of the caller's last episodes in the project, if they are recent and agree.
@@ -189,9 +201,7 @@ pub(super) async fn recent_branch(call: &Call, scope: Scope) -> Option<String> {
     let caller = call.clone();
     let found = call.read(move |engine, rows| {
         with_project(engine, rows, caller.shard, &scope, |source, request| {
-            let own = recent_turns(&caller, source, request, engine.now(rows))
-                .into_iter()
-                .filter(|turn| turn.role == Role::Tool);
+            let own = recent_turns(&caller, source, request, Role::Tool, engine.now(rows));
             let mut branches = own.filter_map(|turn| {
                 Some((
                     Activity::parse(&rows.turn(turn.id)?.text)?.branch,

@@ -13,7 +13,7 @@ use waggle_language::extract::{ExtractInput, Extraction, Speaker, extract};
 use waggle_language::quotation::{is_mostly_kept, unquoted};
 use waggle_proto::wire::{self, ObserveReply, ObserveRequest};
 
-use super::forget::{Message, Screened};
+use super::forget::Message;
 use super::views;
 use crate::call::{Call, ReadAccess};
 use crate::engine::Engine;
@@ -61,18 +61,15 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
         said.iter()
             .map(|_| plan::new_turn_id().with_utc_offset(request.utc_offset_minutes)),
     );
-    let mut screened = Screened::default();
-    if call.is_agent {
-        let mut messages = Vec::new();
-        for ((_, role, _, text), id) in said.iter().zip(&ids) {
-            messages.push(Message {
-                id: *id,
-                role: *role,
-                text: text.clone(),
-            });
-        }
-        screened = Box::pin(super::forget::before_chat(&call, &scope.project, messages)).await?;
+    let mut messages = Vec::new();
+    for ((_, role, _, text), id) in said.iter().zip(&ids) {
+        messages.push(Message {
+            id: *id,
+            role: *role,
+            text: text.clone(),
+        });
     }
+    let mut screened = Box::pin(super::forget::before_chat(&call, &scope.project, messages)).await?;
     // Nothing is extracted from hidden words.
     let shown = Vec::from_iter(
         said.iter()
@@ -150,10 +147,8 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
     let Outcome::Remembered(remembered) = written.outcome else {
         return Err(CallError::halted("observe", &"the outcome is of another command"));
     };
-    if call.is_agent {
-        let compared = Box::pin(super::forget::after_chat(&call, &mut screened, &remembered.turns)).await;
-        compared.map_err(CallError::after_a_part)?;
-    }
+    let compared = Box::pin(super::forget::after_chat(&call, &mut screened, &remembered.turns)).await;
+    compared.map_err(CallError::after_a_part)?;
     let mut reply = answer(&call, *remembered).await?;
     reply.has_hidden_words = !screened.hidden.is_empty();
     reply.may_be_request = screened.may_be_request;

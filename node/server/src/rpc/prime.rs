@@ -57,7 +57,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
         request.preferences = Box::pin(preferences(&call)).await?;
     }
     let names_nothing = request.query.trim().is_empty() && request.scope.project.is_empty() && !call.is_for_team;
-    if call.is_agent && names_nothing && !message.page && !message.profile {
+    if names_nothing && !message.page && !message.profile {
         request.personal_projects = Box::pin(personal_projects(&call)).await?;
     }
     let quotes = if message.page || message.profile {

@@ -213,17 +213,17 @@ pub(super) async fn after_rule(call: &Call, scope: &Scope, rule: MemoryId, writt
     let scope = scope.clone();
     let found = call.read(move |engine, rows| {
         let Some(rule) = rows.memory(rule) else { return Ok(None) };
-        let mut turns = with_project(engine, rows, caller.shard, &scope, |source, request| {
-            recent_turns(&caller, source, request, written_at)
+        let is_cause = |turn: &Turn| {
+            turn.observed_at.min(turn.recorded_at) <= written_at
+                && may_link(&rule, &turn.scope)
+                && rows.is_of_episode(turn)
+        };
+        let turns = with_project(engine, rows, caller.shard, &scope, |source, request| {
+            let own = recent_turns(&caller, source, request, Role::User, written_at);
+            Vec::from_iter(own.filter(is_cause).take(PROMPTS_MAX))
         })?;
-        turns.retain(|turn| turn.role == Role::User && rows.is_of_episode(turn) && may_link(&rule, &turn.scope));
-        turns.retain(|turn| turn.observed_at.min(turn.recorded_at) <= written_at);
         let mut prompts = Vec::new();
-        for turn in turns
-            .iter()
-            .take(PROMPTS_MAX)
-            .filter(|turn| !turn.memories.contains(&rule.id))
-        {
+        for turn in turns.iter().filter(|turn| !turn.memories.contains(&rule.id)) {
             let Some(mut prompt) = Prompt::read(rows, turn.id) else {
                 continue;
             };

@@ -290,7 +290,7 @@ fn earlier_work(rows: TenantRows<'_>, person: &PersonId, key: &str) -> Option<St
     let mut stored = spellings.filter_map(|name| rows.project(&personal_project(person, name)));
     let own = stored.find(|project| project.counters.memories() + project.counters.turns > 0)?;
     Some(format!(
-        "earlier_work: the user's work here from before it was shared is in their personal project {:?}; search that for it",
+        "earlier_work: the user also has work on this in their personal project {:?}; search that for it",
         own.name
     ))
 }

@@ -5,12 +5,12 @@ mod copy;
 mod input;
 mod relocate;
 mod reply;
-pub(super) mod rivals;
 pub(super) mod supersede;
 
 use std::sync::Arc;
 
 use waggle_config::limits::METADATA_BYTES_MAX;
+use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::kind::{Kind, Origin};
 use waggle_domain::base::scope::Scope;
@@ -25,6 +25,9 @@ use waggle_domain::state::outcome::{Outcome, Remembered, StoredMemory};
 use waggle_domain::state::tables::Form;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{self, PossibleDuplicate, StoreMemoryReply, StoreMemoryRequest};
+use waggle_recall::briefing::Effort;
+
+use super::project_lock::ProjectLock;
 
 use super::{lines, prompt_links, transcripts, views};
 use crate::call::Call;
@@ -68,8 +71,9 @@ pub(super) async fn handle(
     // Build the memory.
     let (vector, compared) = passages::for_write(&call, &request.label, &request.content).await;
     let mut meaning = Meaning::new(&request.label, &request.content, &compared);
-    let replaced = supersede::checked(&call, &scope, &request.supersedes, request.refuses_rivals, &mut meaning).await?;
-    let (given, attributes) = input::take_memory(&call, &scope, kind, &mut request).await?;
+    let replaced = supersede::checked(&call, &scope, &request.supersedes, &mut meaning).await?;
+    let may_follow_prompt = request.is_stated && lines::may_have_turns(&call, &scope).await?;
+    let (given, attributes) = input::take_memory(&call, &scope, kind, may_follow_prompt, &mut request).await?;
     let mut memory = plan::given(given, &call.principal.0, now, vector);
     if scope.project == THIS_SITE && is_stored_without_project(&call, memory.statement.exact).await? {
         scope.project.clear();
@@ -104,22 +108,34 @@ pub(super) async fn handle(
 
     // Write it, and close what it replaces.
     let predecessors = [replaced.as_slice(), continued.as_slice()].concat();
-    let mut project_lock = None;
-    if let Some(new) = memories
-        .first()
-        .filter(|_| request.refuses_rivals && !replaced.is_empty())
-    {
-        project_lock = Some(rivals::lock_project(&call, &scope).await);
-        let rivals = Box::pin(rivals::find(&call, &replaced, &new.statement)).await?;
-        if !rivals.is_empty() {
-            return Ok(StoreMemoryReply {
-                rivals,
-                ..StoreMemoryReply::default()
-            });
+    let mut lock = None;
+    let mut statement = None;
+    if !replaced.is_empty() {
+        // Apply refuses a rival from format 10 on. Until an upgrade is finalised, only this check does.
+        if engine.placement.load().format < FormatVersion::TENTH {
+            lock = Some(ProjectLock::take(&call, &scope.project).await?);
+        }
+        // A retry gets its first outcome, whatever has happened since.
+        statement = memories.first().map(|new| new.statement.clone());
+        if matches!(call.first_outcome().await, Ok(None))
+            && let Some(refusal) = Box::pin(supersede::lost_race(&call, &replaced, statement.clone())).await?
+        {
+            return Ok(refusal);
         }
     }
-    let remembered = propose(&call, &scope, turns, memories, &predecessors).await?;
-    drop(project_lock);
+    let proposal = Box::pin(propose(&call, &scope, turns, memories, &predecessors));
+    let proposed = match lock {
+        Some(mut lock) => lock.cover(proposal).await,
+        None => proposal.await,
+    };
+    let remembered = match proposed {
+        Err(error) if error.is_version_conflict() => {
+            return Box::pin(supersede::lost_race(&call, &replaced, statement))
+                .await?
+                .ok_or(error);
+        }
+        proposed => proposed?,
+    };
     let stored_id = remembered.memories.first().map(|stored| stored.id);
     let superseded = match stored_id {
         Some(id) => supersede::close(&call, id, replaced.clone()).await?,
@@ -127,8 +143,10 @@ pub(super) async fn handle(
     };
     let possibly_outdated = supersede::possibly_outdated(&call, &remembered.memories, neighbours).await;
     let mut privacy = super::forget::Privacy::default();
-    if let Some(id) = stored_id.filter(|_| call.is_agent) {
+    if let Some(id) = stored_id.filter(|_| may_follow_prompt) {
         Box::pin(prompt_links::after_rule(&call, &scope, id, now)).await;
+    }
+    if let Some(id) = stored_id.filter(|_| super::forget::may_hide(&call, request.request.as_deref())) {
         let hidden = Box::pin(super::forget::after_note(
             &call,
             id,
@@ -150,8 +168,13 @@ pub(super) async fn handle(
         privacy,
         nearest: Some(lines::Neighbours::default()),
     };
-    if request.lists_nearest && (attributes.is_binding(kind) || call.is_agent) {
-        write.list_nearest(&call, meaning).await;
+    if request.lists_nearest {
+        let effort = if request.waits_for_nearest || attributes.is_binding(kind) {
+            Effort::Thorough
+        } else {
+            Effort::Quick
+        };
+        write.list_nearest(&call, meaning, effort).await;
     }
     call.read_few(move |engine, rows| Ok(write.reply(rows, engine.now(rows))))
         .await

@@ -15,7 +15,7 @@ use waggle_language::read::StatementInput;
 use waggle_proto::wire::{self, UpdateMemoryReply, UpdateMemoryRequest};
 
 use super::store_memory::compare::near_to;
-use super::store_memory::{CONTENT_BYTES_MAX, LABEL_BYTES_MAX, check_text, checked_metadata, possible, rivals};
+use super::store_memory::{CONTENT_BYTES_MAX, LABEL_BYTES_MAX, check_text, checked_metadata, possible};
 use super::views;
 use crate::call::Call;
 use crate::engine::Engine;
@@ -42,15 +42,6 @@ pub(super) async fn handle(
     if request.valid_to == Some(UpdateMemory::NO_END.0) && Box::pin(undo_superseding(&call, id, &request)).await? {
         request.expected_version = None;
     }
-    if request.refuses_replaced
-        && (request.content.is_some() || request.label.is_some())
-        && let Some(successor) = Box::pin(rivals::of_edit(&call.step(1), id)).await?
-    {
-        return Ok(UpdateMemoryReply {
-            successor: Some(successor),
-            ..UpdateMemoryReply::default()
-        });
-    }
     let mut attempt = 0;
     let (outcome, near, before) = loop {
         attempt += 1;
@@ -69,7 +60,15 @@ pub(super) async fn handle(
         match update_once(&step, request.clone(), id, proven).await {
             // Whoever names no version means the newest, also when others write at the same time.
             Err(error) if newest && attempt < ATTEMPTS_MAX && error.is_version_conflict() => {}
-            done => break done?,
+            // Apply has refused it, perhaps because a replacement came first.
+            Err(error) if error.is_version_conflict() => return refusal(&call, id, &request).await?.ok_or(error),
+            Ok(None) => {
+                if let Some(refusal) = refusal(&call, id, &request).await? {
+                    return Ok(refusal);
+                }
+            }
+            Ok(Some(done)) => break done,
+            Err(error) => return Err(error),
         }
     };
     let Outcome::Updated {
@@ -84,7 +83,7 @@ pub(super) async fn handle(
         ));
     };
     let mut privacy = super::forget::Privacy::default();
-    if call.is_agent && request.content.is_some() {
+    if request.content.is_some() && super::forget::may_hide(&call, request.request.as_deref()) {
         let hidden = Box::pin(hide_if_private(&call, id, request.request.as_deref())).await;
         privacy = hidden.map_err(CallError::after_a_part)?;
     }
@@ -99,6 +98,36 @@ pub(super) async fn handle(
             conflicts: views::links(rows, &conflicts),
             possible_duplicates: near.iter().filter(|near| near.memory.id != id).map(possible).collect(),
         })
+    })
+    .await
+}
+
+fn rewords_replaced(request: &UpdateMemoryRequest, memory: &Memory, now: Millis) -> bool {
+    memory.is_replaced(now) && memory.differs_from(request.label.as_deref(), request.content.as_deref())
+}
+
+/// The reply to an edit of a memory that has been replaced. Its hit is empty if the caller may not read the successor.
+async fn refusal(
+    call: &Call,
+    id: MemoryId,
+    request: &UpdateMemoryRequest,
+) -> Result<Option<UpdateMemoryReply>, CallError> {
+    let request = request.clone();
+    call.read_few(move |engine, rows| {
+        let now = engine.now(rows);
+        if !rows
+            .resolved(id)
+            .is_some_and(|memory| rewords_replaced(&request, &memory, now))
+        {
+            return Ok(None);
+        }
+        let successor = rows
+            .latest_successor(id)
+            .map(|successor| super::lines::view(rows, &successor, now));
+        Ok(Some(UpdateMemoryReply {
+            successor: Some(successor.unwrap_or_default()),
+            ..UpdateMemoryReply::default()
+        }))
     })
     .await
 }
@@ -138,13 +167,13 @@ async fn undo_superseding(call: &Call, id: MemoryId, request: &UpdateMemoryReque
 }
 
 /// Reads the memory, plans the change and proposes it. `proven`: the memory is read as it is after every write that was
-/// acknowledged before. Also gives what an agent overwrote of somebody else's edit.
+/// acknowledged before. Also gives what it overwrote of somebody else's edit. `None` if the memory has been replaced.
 async fn update_once(
     call: &Call,
     request: UpdateMemoryRequest,
     id: MemoryId,
     proven: bool,
-) -> Result<(Outcome, Vec<plan::Near>, Option<wire::NodeHit>), CallError> {
+) -> Result<Option<(Outcome, Vec<plan::Near>, Option<wire::NodeHit>)>, CallError> {
     let only_confirms = [&request.label, &request.content, &request.metadata]
         .iter()
         .all(|text| text.is_none())
@@ -162,7 +191,7 @@ async fn update_once(
     }
     let Some(current) = current else {
         return match call.first_outcome().await? {
-            Some(outcome) => Ok((outcome, Vec::new(), None)),
+            Some(outcome) => Ok(Some((outcome, Vec::new(), None))),
             None => Err(CallError::not_found("memory", &id.to_string())),
         };
     };
@@ -173,12 +202,16 @@ async fn update_once(
         let why = "this memory has ended; bring it back first, with `reopen` or `waggle page restore`";
         return Err(CallError::invalid("confirm", why));
     }
+    // A retry gets its first outcome, whatever has happened since.
+    let now = call.read_few(|engine, rows| Ok(engine.now(rows))).await?;
+    if rewords_replaced(&request, &current, now) && call.first_outcome().await?.is_none() {
+        return Ok(None);
+    }
     let mut overwritten = None;
-    if call.is_agent
-        && request
-            .content
-            .as_ref()
-            .is_some_and(|content| *content != current.content)
+    if request
+        .content
+        .as_ref()
+        .is_some_and(|content| *content != current.content)
     {
         let (caller, old) = (call.clone(), current.clone());
         let found = call.read_few(move |engine, rows| {
@@ -189,7 +222,7 @@ async fn update_once(
     }
     let (command, near) = planned(call, request, current).await?;
     let written = call.propose(Command::UpdateMemory(Box::new(command))).await?;
-    Ok((written.outcome, near, overwritten))
+    Ok(Some((written.outcome, near, overwritten)))
 }
 
 async fn planned(

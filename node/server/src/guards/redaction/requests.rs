@@ -144,7 +144,8 @@ impl Redactable for wire::StoreMemoryRequest {
             copy_of: _,
             copied_version: _,
             moves: _,
-            refuses_rivals: _,
+            waits_for_nearest: _,
+            is_stated: _,
             request: _,
         } = self;
         redact_attributes(pass, project, attributes.as_mut())?;
@@ -182,7 +183,6 @@ impl Redactable for wire::UpdateMemoryRequest {
             valid_from: _,
             valid_to: _,
             request: _,
-            refuses_replaced: _,
             attributes,
         } = self;
         redact_attributes(pass, project, attributes.as_mut())?;

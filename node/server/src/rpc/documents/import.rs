@@ -35,7 +35,7 @@ pub(in crate::rpc) async fn handle(
     if !source.is_named() && source.folder.is_empty() && !request.only_screens {
         return Err(CallError::invalid("source", "give a source's name, or a folder"));
     }
-    let _lock = super::begin_write(&call, &source).await?;
+    let mut lock = super::begin_write(&call, &source).await?;
     if source.is_named() {
         super::require_reading(&call, &source).await?;
     }
@@ -51,7 +51,10 @@ pub(in crate::rpc) async fn handle(
     let mut has_written = false;
     for (mut result, commands) in planned {
         for command in commands.into_iter().filter(|_| !is_dry_run) {
-            match Box::pin(super::propose(&call, command, &mut reply.batch)).await {
+            match lock
+                .cover(Box::pin(super::propose(&call, command, &mut reply.batch)))
+                .await
+            {
                 Ok(()) => has_written = true,
                 // The caller sends this page again, and then hears of the fault if it lasts.
                 Err(_) if !reply.results.is_empty() => return Ok(reply),

@@ -15,7 +15,7 @@ pub(in crate::rpc) async fn handle(
 ) -> Result<RemovePagesReply, CallError> {
     let call = Call::new(engine, request.context)?;
     let source = super::source_of(request.source)?;
-    let _lock = super::begin_write(&call, &source).await?;
+    let mut lock = super::begin_write(&call, &source).await?;
     super::require_reading(&call, &source).await?;
     let commands = call.read(move |_, rows| Ok(removals(rows, &Inventory::sections_of(rows, &source, &request.pages))));
     let mut reply = RemovePagesReply {
@@ -24,7 +24,9 @@ pub(in crate::rpc) async fn handle(
     };
     for command in commands.await? {
         let count = u32::try_from(command.removed.len()).unwrap_or(u32::MAX);
-        let proposed = Box::pin(super::propose(&call, command, &mut reply.batch)).await;
+        let proposed = lock
+            .cover(Box::pin(super::propose(&call, command, &mut reply.batch)))
+            .await;
         proposed.map_err(|error| {
             if reply.sections > 0 {
                 error.after_a_part()

@@ -149,6 +149,16 @@ pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<Erase
     }
 }
 
+pub(super) async fn mark_reviewed(call: &Call, given: &[Vec<u8>]) -> Result<(), CallError> {
+    let mut ids = Vec::new();
+    for id in given {
+        ids.push(waggle_proto::wire::memory_id("memory_ids", id)?);
+    }
+    call.propose_always(command(&call.tenant, Step::MarkReviewed(ids)))
+        .await
+        .map(drop)
+}
+
 /// One page of the memories that earlier erasures left to review.
 pub(super) async fn left_to_review(call: &Call, after: &str) -> Result<ErasureStatusReply, CallError> {
     let start = Cursor::parse(after).ok_or_else(|| CallError::invalid("after", "is not the `next` of this list"))?;
@@ -161,6 +171,7 @@ pub(super) async fn left_to_review(call: &Call, after: &str) -> Result<ErasureSt
                 break;
             }
         }
+        rows.keep_unreviewed(&mut found);
         Ok(ErasureStatusReply {
             review: found.iter().map(|id| id.bytes().to_vec()).collect(),
             review_next: Some(next.map(|cursor| cursor.to_string()).unwrap_or_default()),

@@ -35,14 +35,15 @@ pub(super) async fn take_memory(
     call: &Call,
     scope: &Scope,
     kind: Kind,
+    may_follow_prompt: bool,
     request: &mut StoreMemoryRequest,
 ) -> Result<(plan::Given, MemoryAttributes), CallError> {
     let mut tags = tags::of_new(std::mem::take(&mut request.tags), request.attributes.take())?;
     let facts = LineFacts::take_from_caller(&mut tags);
     tags.extend(facts.entries(&request.label, &request.content));
     let attributes = MemoryAttributes::from_tags(&tags);
-    // An agent's note is about the branch that it works on, whereas a rule holds on every branch.
-    if call.is_agent && !attributes.is_binding(kind) && attributes.branch().is_none() {
+    // A note is about the branch that its writer works on, whereas a rule holds on every branch.
+    if may_follow_prompt && !attributes.is_binding(kind) && attributes.branch().is_none() {
         let branch = Box::pin(lines::recent_branch(call, scope.clone())).await;
         tags.extend(
             MemoryAttributes::default()

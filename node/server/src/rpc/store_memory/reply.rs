@@ -6,6 +6,7 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::state::outcome::Remembered;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{PossibleDuplicate, StoreMemoryReply};
+use waggle_recall::briefing::Effort;
 
 use super::{Meaning, possible, stored_view};
 use crate::call::Call;
@@ -30,7 +31,7 @@ pub(super) struct CommittedWrite {
 
 impl CommittedWrite {
     /// Lists the current lines that are nearest to the stored one, so that the writer can supersede one.
-    pub(super) async fn list_nearest(&mut self, call: &Call, mut meaning: Meaning) {
+    pub(super) async fn list_nearest(&mut self, call: &Call, mut meaning: Meaning, effort: Effort) {
         let Some(stored) = self.remembered.memories.first() else {
             return;
         };
@@ -38,13 +39,20 @@ impl CommittedWrite {
         if stored.merged.is_some() && !self.replaced.is_empty() {
             return;
         }
-        meaning.complete(call).await;
+        if effort == Effort::Thorough {
+            meaning.complete(call).await;
+        } else if meaning.vector.is_none() || !call.is_warm_for_write(&self.scope.project_key()).await.unwrap_or(false)
+        {
+            // A program that writes faster than the model embeds must not be slowed down to that pace.
+            return;
+        }
         let nearest = lines::nearest(
             call,
             self.scope.clone(),
             stored.id,
             meaning.vector,
             self.replaced.clone(),
+            effort,
         );
         self.nearest = Box::pin(nearest).await;
     }

@@ -7,7 +7,6 @@ use waggle_domain::base::kind::{Kind, Relationship};
 use waggle_domain::base::scope::{Scope, namespace_of};
 use waggle_domain::base::statement::Statement;
 use waggle_domain::governance::repositories::ALL;
-use waggle_domain::governance::repositories::THIS_SITE;
 use waggle_domain::graph::memory::{Memory, State, VectorDraft};
 use waggle_domain::graph::metadata::CallerMetadata;
 use waggle_domain::graph::transcript::Turn;
@@ -22,7 +21,7 @@ use crate::call::Call;
 use crate::error::CallError;
 use crate::guards::access::WriteAccess;
 use crate::plan;
-use crate::rpc::lines::{retired_twin, similarity};
+use crate::rpc::lines::{retired_twin, similarity, view};
 
 /// New memories of one write that are compared with the stored ones.
 const COMPARED_MAX: usize = 4;
@@ -34,7 +33,6 @@ pub(super) async fn checked(
     call: &Call,
     scope: &Scope,
     given: &[Vec<u8>],
-    finds_rivals: bool,
     meaning: &mut Meaning,
 ) -> Result<Vec<MemoryId>, CallError> {
     if given.is_empty() {
@@ -62,15 +60,7 @@ pub(super) async fn checked(
     let meaning = meaning.clone();
     let (project_key, namespace) = (scope.project_key(), namespace_of(&scope.project));
     let found = call.read(move |_, rows| {
-        // After a join, the project has memory under two keys. Apply replaces only within one, so `close` does the rest.
-        let mut other_keys = rows.project_settings().list().names_of(&project_key);
-        other_keys.retain(|key| *key != project_key);
-        // A service's notes without a project are in one of these two, depending on whether a model stored them.
-        match project_key.as_str() {
-            "" => other_keys.push(THIS_SITE.to_owned()),
-            THIS_SITE => other_keys.push(String::new()),
-            _ => {}
-        }
+        let other_keys = rows.joined_keys(&project_key);
         let mut found = Vec::new();
         for id in ids {
             let is_here = |memory: &Memory| {
@@ -88,7 +78,7 @@ pub(super) async fn checked(
             let memory = match (rows.resolved(id).filter(is_here), turn()) {
                 (None, None) => return Err(elsewhere(rows, &access, id)),
                 (None, Some(turn)) => match stated_in(rows, &turn, &meaning) {
-                    Some(rule) if rule.superseded_by.is_some() && !(finds_rivals && is_here(&rule)) => None,
+                    Some(rule) if rule.superseded_by.is_some() && !is_here(&rule) => None,
                     Some(rule) if !is_here(&rule) => return Err(elsewhere(rows, &access, rule.id)),
                     rule => rule,
                 },
@@ -97,12 +87,19 @@ pub(super) async fn checked(
             let id = memory.map(|memory| memory.id).filter(|id| !found.contains(id));
             found.extend(id);
         }
-        let mut replaced = found.iter().filter_map(|id| rows.memory(*id));
-        let takes_further_commands = replaced.any(|memory| memory.scope.project_key() != project_key);
-        Ok((
-            found,
-            takes_further_commands && rows.policy_view().held_as(&project_key).is_some(),
-        ))
+        // The command is checked and held by its own project, so the rules of a joined one are checked here.
+        let mut is_held = false;
+        for memory in found.iter().filter_map(|id| rows.memory(*id)) {
+            let key = memory.scope.project_key();
+            if key != project_key {
+                access.require(&key)?;
+                access.require_same_readers(&project_key, &key)?;
+                is_held |= [&project_key, &key]
+                    .iter()
+                    .any(|key| rows.policy_view().held_as(key).is_some());
+            }
+        }
+        Ok((found, is_held))
     });
     let (found, would_stay_open) = found.await?;
     if would_stay_open {
@@ -110,6 +107,26 @@ pub(super) async fn checked(
         return Err(CallError::invalid("supersedes", why));
     }
     Ok(found)
+}
+
+/// The reply that shows the successors of `replaced` which the writer has not named. `None` if there are none that it can read.
+pub(super) async fn lost_race(
+    call: &Call,
+    replaced: &[MemoryId],
+    new: Option<Statement>,
+) -> Result<Option<wire::StoreMemoryReply>, CallError> {
+    let Some(new) = new else { return Ok(None) };
+    let replaced = replaced.to_vec();
+    let found = call.read(move |engine, rows| {
+        let now = engine.now(rows);
+        let rivals = rows.rivals(&replaced, &new);
+        Ok(Vec::from_iter(rivals.iter().map(|rival| view(rows, rival, now))))
+    });
+    let reply = wire::StoreMemoryReply {
+        rivals: found.await?,
+        ..Default::default()
+    };
+    Ok(Some(reply).filter(|reply| !reply.rivals.is_empty()))
 }
 
 /// Names the project to pass, if the caller can read the item.
@@ -191,7 +208,7 @@ pub(super) fn command(remember: Remember, old: &[MemoryId]) -> Command {
     }))
 }
 
-/// Returns those of `old` that `new` has replaced. What a write left open across a join is closed here with further
+/// Returns those of `old` that `new` has replaced. What format 9 leaves open across a join is closed here with further
 /// commands; repeating the call completes an interrupted one.
 pub(super) async fn close(call: &Call, new: MemoryId, old: Vec<MemoryId>) -> Result<Vec<Vec<u8>>, CallError> {
     let mut closed = Vec::new();
