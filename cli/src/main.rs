@@ -55,7 +55,7 @@ enum Command {
     /// List, verify and move shards, and transfer leadership.
     #[command(subcommand)]
     Shard(commands::shard::Verb),
-    /// Share namespaces with other sites.
+    /// Share projects with other sites.
     #[command(subcommand)]
     Site(commands::site::Verb),
     /// Summarise the health of the gateway and the nodes.
@@ -70,7 +70,7 @@ enum Command {
     /// Delete a tenant's unused memories after a number of days.
     #[command(subcommand)]
     Retention(commands::retention::Verb),
-    /// Limit what a tenant, a namespace or an agent stores.
+    /// Limit what a tenant, a project or an agent stores.
     #[command(subcommand)]
     Quota(commands::quota::Verb),
     /// List and decide writes that wait for approval.
@@ -79,12 +79,12 @@ enum Command {
     /// List, verify and export a tenant's audit log.
     #[command(subcommand)]
     Audit(commands::audit::Verb),
-    /// Print a memory's source turns verbatim.
+    /// Print a memory's source messages verbatim.
     Replay(commands::replay::Args),
-    /// Store, list, sweep and delete turns.
+    /// Store, list, sweep and delete messages.
     #[command(subcommand)]
     Transcript(commands::transcript::Verb),
-    /// Apply, show and explain policies, such as how long turns are kept.
+    /// Apply, show and explain policies, such as how long messages are kept.
     #[command(subcommand)]
     Policy(commands::policy::Verb),
     /// Export an .abhi file and upload it to Google Drive, S3 or a directory.

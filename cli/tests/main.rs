@@ -19,6 +19,7 @@ mod memory;
 mod migrate;
 mod models;
 mod older;
+mod one_output;
 mod recheck;
 mod remote;
 mod setup;

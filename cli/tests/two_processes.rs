@@ -107,7 +107,7 @@ fn dev_and_then_two_processes_serve_the_same_data() -> Result<()> {
     );
     assert_eq!(replay["empty_reason"], "no_transcripts", "{replay}");
     let told = stdout(&run(home, &["replay", "--memory-id", &id]));
-    assert_eq!(told, "this memory has no source transcript\n");
+    assert_eq!(told, "this memory has no source message\n");
     let screen = stdout(&run(home, &["status"]));
     assert!(screen.contains("nod_1"), "{screen}");
 

@@ -24,7 +24,7 @@ pub enum TeamCommand {
     Project(project::Verb),
     /// Erase a memory, conversation, person or pattern from every disk.
     Erase(erase::Args),
-    /// Review the notes that an application's end users can read.
+    /// Review the memories that an application's end users can read.
     #[command(subcommand)]
     Audience(audience::Verb),
     /// Create, list, rotate and revoke API keys.
@@ -78,7 +78,7 @@ pub enum Command {
     Import(transfer::Import),
     /// Export memories and conversations to a file.
     Export(transfer::Export),
-    /// Store a complete transcript and extract memories from it.
+    /// Store a complete conversation and extract memories from it.
     #[command(name = "ingest-transcript-handoff")]
     IngestTranscriptHandoff(Box<handoff::Args>),
     /// Run the stdio bridge between an MCP client and a gateway.

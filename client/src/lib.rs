@@ -9,6 +9,7 @@ pub mod connect;
 pub mod context;
 pub mod converter;
 pub mod failure;
+pub mod input;
 pub mod oauth;
 pub mod output;
 pub mod peers;

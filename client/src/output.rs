@@ -4,6 +4,8 @@ use std::io::{self, IsTerminal as _, Write as _};
 
 use clap::ValueEnum;
 use serde_json::Value;
+use waggle_domain::base::handle::Handle;
+use waggle_domain::base::id::MemoryId;
 
 /// How a reading verb shows its data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -24,6 +26,12 @@ pub struct OutputArgs {
 }
 
 impl OutputArgs {
+    /// `--verbose` asks for the whole record.
+    #[must_use]
+    pub fn with(mut self, detail: Detail) -> Self {
+        self.json |= detail.verbose;
+        self
+    }
     pub fn format(self) -> Format {
         if self.json { Format::Json } else { self.output }
     }
@@ -37,18 +45,12 @@ impl OutputArgs {
     }
 }
 
-/// For commands that tell a person at a terminal what happened, and give a pipe the record.
+/// For commands that sum up a record.
 #[derive(clap::Args, Clone, Copy, Debug, Default)]
 pub struct Detail {
-    /// At a terminal, print the record that a pipe gets, instead of a summary.
+    /// Print the whole record, as --json does.
     #[arg(long, help_heading = "Output")]
     verbose: bool,
-}
-
-impl Detail {
-    pub(crate) fn is_summary(self) -> bool {
-        !self.verbose && io::stdout().is_terminal()
-    }
 }
 
 /// For commands that give a pipe JSON in any case, so that scripts need not know which ones do.
@@ -69,7 +71,7 @@ impl JsonArgs {
     }
 
     pub fn show_or_tell(&self, detail: Detail, data: &Value, summary: &str) -> anyhow::Result<()> {
-        if detail.is_summary() && !self.json && self.output.is_none() {
+        if io::stdout().is_terminal() && !detail.verbose && !self.json && self.output.is_none() {
             return print(summary);
         }
         self.show(data)
@@ -91,6 +93,42 @@ pub(crate) fn escape(text: &str) -> String {
         }
     }
     escaped
+}
+
+/// Writes the warnings of a response to stderr.
+pub fn print_warnings(response: &Value) {
+    for warning in response["warnings"].as_array().into_iter().flatten() {
+        print_error(&format!("warning: {}", cell(warning)));
+    }
+}
+
+/// The one form in which commands print the ID of a memory, a message or a link. A `#` would start a comment in a shell.
+pub fn short_id(id: &str) -> String {
+    match id.parse::<MemoryId>() {
+        Ok(id) => Handle::of(&id.bytes()).to_string().replace('#', ""),
+        Err(_) => id.to_owned(),
+    }
+}
+
+/// A text for a table. A terminal gets its beginning, and a pipe all of it, so that `grep` finds every word.
+pub fn text_cell(text: &str, chars_max: usize) -> String {
+    let line = Vec::from_iter(text.split_whitespace()).join(" ");
+    if io::stdout().is_terminal() {
+        beginning(&line, chars_max)
+    } else {
+        line
+    }
+}
+
+/// At most so many characters, with a mark where something was cut.
+pub(crate) fn beginning(line: &str, chars_max: usize) -> String {
+    if line.chars().count() <= chars_max {
+        return line.to_owned();
+    }
+    let cut: String = line.chars().take(chars_max - 1).collect();
+    // Not in the middle of a word, if there is a word to end with.
+    let end = cut.rfind(' ').filter(|end| *end > chars_max / 2).unwrap_or(cut.len());
+    format!("{}…", cut.get(..end).unwrap_or(&cut))
 }
 
 /// Writes an escaped line to stderr.

@@ -9,6 +9,7 @@ pub(crate) struct Memory {
     pub(crate) id: String,
     pub(crate) label: String,
     pub(crate) content: String,
+    pub(crate) content_truncated: bool,
     pub(crate) node_type: String,
     pub(crate) state: String,
     pub(crate) version: u32,
@@ -31,7 +32,6 @@ pub(crate) struct Memory {
     pub(crate) superseded: Vec<String>,
     pub(crate) nearest: Vec<RelatedLine>,
     pub(crate) readers: String,
-    pub(crate) warnings: Vec<String>,
 }
 
 #[derive(Clone, Default, Deserialize)]

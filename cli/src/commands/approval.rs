@@ -3,6 +3,7 @@
 use anyhow::Result;
 use serde_json::{Value, json};
 use waggle_client::client::{Client, ClientArgs};
+use waggle_client::commands::person::Writers;
 use waggle_client::failure::{self, Failure};
 use waggle_client::output::{OutputArgs, cell, table};
 
@@ -60,7 +61,10 @@ pub(crate) fn run(verb: &Verb) -> Result<()> {
     match verb {
         Verb::List { status, .. } => {
             let all = list(&client, if status == "all" { "" } else { status })?;
-            common.output.show(&json!({"approvals": all}), || overview(&all))
+            common.output.show(&json!({"approvals": all}), || {
+                let admin = common.client.admin();
+                overview(&all, &Writers::of(admin.as_ref().unwrap_or(&client), ""))
+            })
         }
         Verb::Show { id, .. } => {
             let approval = client.get(&format!("{PATH}/{id}"))?;
@@ -91,16 +95,15 @@ fn list(client: &Client, status: &str) -> Result<Vec<Value>> {
     }
 }
 
-fn overview(all: &[Value]) -> String {
+fn overview(all: &[Value], writers: &Writers) -> String {
     let row = |approval: &Value| {
         let fields = ["id", "status", "operation", "namespace", "requester", "created_at"];
         let mut row = fields.map(|field| cell(&approval[field])).to_vec();
-        let preview = cell(&approval["preview"]);
-        let mut summary: String = preview.chars().take(SUMMARY_CHARS_MAX).collect();
-        if summary.len() < preview.len() {
-            summary.push('…');
-        }
-        row.push(summary);
+        row[4] = writers.name(&row[4]);
+        row.push(waggle_client::output::text_cell(
+            &cell(&approval["preview"]),
+            SUMMARY_CHARS_MAX,
+        ));
         row
     };
     let head = [

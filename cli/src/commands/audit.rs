@@ -14,6 +14,7 @@ use waggle_config::limits::AUDIT_PAGE_MAX;
 use waggle_domain::base::id::TenantId;
 
 use source::Line;
+use waggle_client::commands::person::Writers;
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Verb {
@@ -49,7 +50,7 @@ pub(crate) struct List {
     /// Only this event type, such as graph.node.deleted.
     #[arg(long = "type", value_name = "TYPE")]
     event_type: Option<String>,
-    /// Only this principal or API key ID.
+    /// Only this credential or API key ID.
     #[arg(long)]
     actor_id: Option<String>,
     /// Only events that list this ID.
@@ -98,7 +99,16 @@ pub(crate) fn run(verb: &Verb) -> Result<()> {
     match verb {
         Verb::List(args) => {
             let page = list(args)?;
-            args.common.output.show(&page, || events_table(&page))
+            let client = args.common.client.admin()?;
+            let tenant = args
+                .common
+                .tenant_id
+                .as_ref()
+                .map(ToString::to_string)
+                .unwrap_or_default();
+            args.common
+                .output
+                .show(&page, || events_table(&page, &Writers::of(&client, &tenant)))
         }
         Verb::Verify(args) => verify::run(args),
         Verb::Export(args) => export(args),
@@ -142,7 +152,7 @@ fn list(args: &List) -> Result<Value> {
     }
 }
 
-fn events_table(page: &Value) -> String {
+fn events_table(page: &Value, writers: &Writers) -> String {
     let fields = [
         "event_id",
         "created_at",
@@ -153,9 +163,12 @@ fn events_table(page: &Value) -> String {
         "resource_id",
     ];
     let events = page["events"].as_array().into_iter().flatten();
-    let rows: Vec<Vec<String>> = events
-        .map(|event| fields.map(|field| cell(&event[field])).to_vec())
-        .collect();
+    let mut rows = Vec::new();
+    for event in events {
+        let [id, time, kind, action, status, actor, resource] = fields.map(|field| cell(&event[field]));
+        let resource = waggle_client::output::short_id(&resource);
+        rows.push(vec![id, time, kind, action, status, writers.name(&actor), resource]);
+    }
     let mut text = table(
         &["EVENT", "TIME", "TYPE", "ACTION", "STATUS", "ACTOR", "RESOURCE"],
         &rows,

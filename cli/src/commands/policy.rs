@@ -14,7 +14,7 @@ const PATH: &str = "/api/admin/policy";
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Verb {
-    /// Replace the policy with a TOML file, and report how many transcripts become due. Needs no restart.
+    /// Replace the policy with a TOML file, and report how many messages become due. Needs no restart.
     Apply {
         /// The file, or - for standard input. An empty file removes the policy.
         file: PathBuf,
@@ -26,9 +26,9 @@ pub(crate) enum Verb {
     },
     /// Print the installed policy as a file that `apply` accepts.
     Show(Target),
-    /// Show each setting of a namespace and where its value comes from.
+    /// Show each setting of a project and where its value comes from.
     Explain {
-        /// The namespace, such as team/audit.
+        /// The project, such as team/audit.
         namespace: String,
         #[command(flatten)]
         target: Target,
@@ -89,7 +89,7 @@ fn applied(reply: &Value) -> String {
     let effect = if due["ageing"] == true {
         let bound = if due["more"] == true { "at least " } else { "" };
         let (archived, pruned) = (cell(&due["archived"]), cell(&due["pruned"]));
-        format!("transcripts due: {bound}{archived} to archive, {bound}{pruned} to prune")
+        format!("messages due: {bound}{archived} to archive, {bound}{pruned} to prune")
     } else {
         "no default_ttl_secs under [transcripts]: this policy ages nothing".to_owned()
     };

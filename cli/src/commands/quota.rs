@@ -28,7 +28,7 @@ pub(crate) struct Common {
 
 #[derive(clap::Args)]
 pub(crate) struct Set {
-    /// Limit each namespace that matches: NAME, PREFIX/* or *.
+    /// Limit each project that matches: NAME, PREFIX/* or *.
     #[arg(long, value_name = "PATTERN", value_parser = NonEmptyStringValueParser::new(), conflicts_with = "agent")]
     namespace: Option<String>,
     /// Limit a credential: key:ID, user:AUTHOR, or * for each.
@@ -37,10 +37,10 @@ pub(crate) struct Set {
     /// A count, `unlimited`, or `none` to remove the limit.
     #[arg(long, value_name = "COUNT")]
     memories: Option<String>,
-    /// Text of memories and turns: a size such as 500MiB, `unlimited` or `none`.
+    /// Text of memories and messages: a size such as 500MiB, `unlimited` or `none`.
     #[arg(long, value_name = "SIZE")]
     stored_bytes: Option<String>,
-    /// Text of turns: a size such as 500MiB, `unlimited` or `none`.
+    /// Text of messages: a size such as 500MiB, `unlimited` or `none`.
     #[arg(long, value_name = "SIZE")]
     transcript_bytes: Option<String>,
     #[command(flatten)]

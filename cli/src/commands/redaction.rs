@@ -39,7 +39,7 @@ pub(crate) enum Verb {
 pub(crate) struct Test {
     /// The policy file.
     file: PathBuf,
-    /// The namespace whose rules apply.
+    /// The project whose rules apply.
     #[arg(long, default_value = "default")]
     namespace: String,
     /// The sample text. Default: stdin.
@@ -54,7 +54,7 @@ pub(crate) struct Scan {
     /// The policy file whose rules are used. Default: the sets credentials and baseline.
     #[arg(long, value_name = "FILE")]
     policy: Option<PathBuf>,
-    /// Only these namespaces: NAME, PREFIX/* or *.
+    /// Only these projects: NAME, PREFIX/* or *.
     #[arg(long, value_name = "PATTERN", default_value = "*")]
     namespace: Pattern,
     #[command(flatten)]

@@ -40,7 +40,7 @@ pub(crate) struct Push {
     /// Only what this agent said or gave evidence for.
     #[arg(long)]
     agent_id: Option<String>,
-    /// Only what is derived from this session.
+    /// Only what is derived from this conversation.
     #[arg(long)]
     session_id: Option<String>,
     /// What to do about texts that look like a credential.
@@ -191,9 +191,7 @@ pub(crate) fn pull(mut args: Pull) -> Result<()> {
     progress.step("importing", Some(&file));
     let report = client.upload("/api/graph/import", &query, file)?;
     drop(progress);
-    args.output.show(&report, || {
-        waggle_client::commands::transfer::report::describe(&report, args.detail)
-    })
+    waggle_client::commands::transfer::report::show(&report, args.output.with(args.detail))
 }
 
 pub(crate) fn share(args: &Share) -> Result<()> {

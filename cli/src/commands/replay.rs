@@ -19,7 +19,7 @@ pub(crate) struct Args {
     /// Do not truncate long texts.
     #[arg(long)]
     verbose: bool,
-    /// Print entire turns instead of the source spans.
+    /// Print entire messages instead of the source spans.
     #[arg(long)]
     full: bool,
     #[command(flatten)]
@@ -93,14 +93,17 @@ fn readable(replay: &Value) -> String {
     if entries.is_empty() {
         let why = match replay.get("empty_reason").and_then(Value::as_str) {
             Some("not_found") => "no such memory",
-            _ => "this memory has no source transcript",
+            _ => "this memory has no source message",
         };
         return format!("{why}\n");
     }
     let mut shown = String::new();
     for entry in entries {
         if entry.get("content").is_none_or(Value::is_null) {
-            let (id, status) = (text(entry, "transcript_id"), text(entry, "status"));
+            let (id, status) = (
+                waggle_client::output::short_id(&text(entry, "transcript_id")),
+                text(entry, "status"),
+            );
             let why = entry.pointer("/error/error").and_then(Value::as_str);
             let why = why.map(|why| format!(" ({why})")).unwrap_or_default();
             shown.push_str(&format!("{id}: {status}{why}\n\n"));
@@ -110,7 +113,7 @@ fn readable(replay: &Value) -> String {
         let place = if session.is_empty() {
             String::new()
         } else {
-            format!(" in session {session}")
+            format!(" in conversation {session}")
         };
         let (when, role) = (text(entry, "observed_at"), text(entry, "role"));
         let cut = if text(entry, "status") == "truncated" {
@@ -142,7 +145,7 @@ mod tests {
         ]});
         assert_eq!(
             readable(&replay),
-            "2026-03-01T09:00:00.000Z user in session s1\nwe chose Postgres\n\nt2: erased\n\n"
+            "2026-03-01T09:00:00.000Z user in conversation s1\nwe chose Postgres\n\nt2: erased\n\n"
         );
         assert_eq!(
             readable(&json!({"entries": [], "empty_reason": "not_found"})),

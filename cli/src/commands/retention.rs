@@ -136,7 +136,7 @@ fn prune(client: &Client, query: &str, args: &Prune) -> Result<Value> {
     let spared_sources = run.get("spared_sources").cloned();
     while run["status"] == "running" {
         eprintln!(
-            "running: {} memories and {} turns deleted",
+            "running: {} memories and {} messages deleted",
             run["deleted_nodes"], run["deleted_transcripts"]
         );
         pause(POLL_EVERY)?;
@@ -190,7 +190,7 @@ fn runs_table(runs: &[Value]) -> String {
         row
     };
     let head = [
-        "RUN", "STATUS", "STARTED", "CUTOFF", "MEMORIES", "LINKS", "TURNS", "SPARED", "NOTE",
+        "RUN", "STATUS", "STARTED", "CUTOFF", "MEMORIES", "LINKS", "MESSAGES", "SPARED", "NOTE",
     ];
     table(&head, &runs.iter().map(row).collect::<Vec<_>>())
 }

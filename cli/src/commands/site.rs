@@ -23,7 +23,7 @@ pub(crate) enum Verb {
     Invite(join::InviteArgs),
     /// Join the site that issued an invitation. If it has terms, show what will cross, and ask.
     Accept(join::AcceptArgs),
-    /// Choose whether a peer gets the names of the authors whose records it gets.
+    /// Choose whether a peer gets the names of the writers whose memories it gets.
     Names {
         #[command(flatten)]
         feed: FeedArgs,
@@ -35,20 +35,20 @@ pub(crate) enum Verb {
     Transit {
         #[command(flatten)]
         feed: FeedArgs,
-        /// With `on`, the offices around a hub get each other's notes.
+        /// With `on`, the offices around a hub get each other's memories.
         #[arg(value_parser = ["on", "off"])]
         state: String,
     },
-    /// Share namespaces with a peer. Both sites need a rule.
+    /// Share projects with a peer. Both sites need a rule.
     Share {
         #[command(flatten)]
         feed: FeedArgs,
-        /// NAME, PREFIX/*, *, or .all for the team's lines. A project's name is its namespace.
+        /// NAME, PREFIX/*, *, or .all for the whole team's memories.
         pattern: String,
-        /// Which way data may flow. `none` excludes the namespaces from a wider rule. Default: both, and send for a read-only project.
+        /// Which way data may flow. `none` excludes the projects from a wider rule. Default: both, and send for a read-only project.
         #[arg(long, value_enum)]
         direction: Option<Direction>,
-        /// Include verbatim conversation turns.
+        /// Include the messages of conversations.
         #[arg(long)]
         turns: bool,
         /// Include what third sites wrote, for hub and spoke.
@@ -58,7 +58,7 @@ pub(crate) enum Verb {
         #[arg(long)]
         dry_run: bool,
     },
-    /// Remove a peer's memories and turns from this site only, for good. It also works after `remove`.
+    /// Remove a peer's memories and messages from this site only, for good. It also works after `remove`.
     Evict {
         #[command(flatten)]
         feed: FeedArgs,

@@ -1,17 +1,19 @@
 //! `waggle transcript`: the stored turns of the key's tenant.
 
 use std::fs::File;
-use std::io::{self, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use waggle_client::client::ClientArgs;
-use waggle_client::failure::{self, Failure};
+use waggle_client::client::percent;
+use waggle_client::input;
+use waggle_client::output::short_id;
 use waggle_client::output::{OutputArgs, cell, print_error, table};
 use waggle_config::limits::MESSAGE_BYTES_MAX;
-use waggle_domain::base::encoding::{LineEndings, decode};
-use waggle_domain::base::id::{MemoryId, TurnId};
+use waggle_domain::base::handle::Handle;
+use waggle_domain::base::id::MemoryId;
 
 const PATH: &str = "/api/transcripts";
 const PAGE_MAX: usize = 1_000;
@@ -19,11 +21,11 @@ const SWEEP_COUNTS: [&str; 4] = ["archived", "pruned", "pruned_bytes", "compress
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Verb {
-    /// Store a text as one turn, without extracting memories from it.
+    /// Store a text as one message, without extracting memories from it.
     Put(Put),
-    /// List turns with their sizes, without their text.
+    /// List messages with their sizes, without their text.
     List(List),
-    /// Show counts and sizes by namespace.
+    /// Show counts and sizes by project.
     Stats(Common),
     /// Prune, archive and compress what is due now.
     Sweep {
@@ -33,10 +35,10 @@ pub(crate) enum Verb {
         #[command(flatten)]
         common: Common,
     },
-    /// Delete a turn and the evidence that quotes it. Memories stay.
+    /// Delete a message and the evidence that quotes it. Memories stay.
     Delete {
-        /// Its transcript_id.
-        id: TurnId,
+        /// Its ID, as printed by `list`.
+        id: String,
         #[command(flatten)]
         common: Common,
     },
@@ -54,16 +56,16 @@ pub(crate) struct Common {
 pub(crate) struct Put {
     /// A UTF-8 file of up to 1 MiB, or - for standard input.
     file: PathBuf,
-    /// The project, which determines the namespace.
+    /// The project.
     #[arg(long, default_value = "")]
     project: String,
-    /// The session that the turn is appended to.
+    /// The conversation that the message is appended to.
     #[arg(long, default_value = "")]
     session_id: String,
     /// Who spoke.
     #[arg(long, default_value = "user", value_parser = ["user", "assistant", "system", "tool"])]
     role: String,
-    /// A memory of the same project that rests on the turn, or on a byte range of it. May be repeated.
+    /// A memory of the same project that rests on the message, or on a byte range of it. May be repeated.
     #[arg(long = "link", value_name = "MEMORY_ID[:START-END]", value_parser = parse_link)]
     links: Vec<Value>,
     #[command(flatten)]
@@ -75,16 +77,16 @@ pub(crate) struct List {
     /// NAME, PREFIX/* or *.
     #[arg(long, value_name = "PATTERN")]
     namespace: Option<String>,
-    /// Only turns of at least this size.
+    /// Only messages of at least this size.
     #[arg(long, value_name = "BYTES")]
     min_original_size: Option<u64>,
-    /// Only turns that are archived, or are not.
+    /// Only messages that are archived, or are not.
     #[arg(long, value_name = "BOOL")]
     archived: Option<bool>,
-    /// Only turns that a memory rests on, or that none does.
+    /// Only messages that a memory rests on, or that none does.
     #[arg(long, value_name = "BOOL")]
     linked: Option<bool>,
-    /// The most turns to show.
+    /// The most messages to show.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     limit: u32,
     #[command(flatten)]
@@ -94,14 +96,22 @@ pub(crate) struct List {
 pub(crate) fn run(verb: Verb) -> Result<()> {
     match verb {
         Verb::Put(args) => {
+            let client = args.common.client.public()?;
+            let mut links = args.links;
+            for link in &mut links {
+                let given = cell(&link["memory_id"]);
+                if Handle::parse(&given).is_some() {
+                    link["memory_id"] = client.get(&format!("/api/graph/nodes/{}", percent(&given)))?["id"].take();
+                }
+            }
             let body = json!({
                 "text": read_text(&args.file, MESSAGE_BYTES_MAX)?,
                 "project": args.project,
                 "session_id": args.session_id,
                 "role": args.role,
-                "links": args.links,
+                "links": links,
             });
-            let stored = args.common.client.public()?.post(PATH, &body)?;
+            let stored = client.post(PATH, &body)?;
             args.common.output.show(&stored, || turns_table(&json!([&stored])))
         }
         Verb::List(args) => list(&args),
@@ -111,43 +121,35 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
         }
         Verb::Sweep { dry_run, common } => sweep(dry_run, &common),
         Verb::Delete { id, common } => {
-            let reply = common.client.public()?.delete(&format!("{PATH}/{id}"))?;
-            common.output.show(&reply, || format!("deleted {id}\n"))
+            let reply = common.client.public()?.delete(&format!("{PATH}/{}", percent(&id)))?;
+            common.output.show(&reply, || format!("Deleted {}.\n", short_id(&id)))
         }
     }
 }
 
 fn parse_link(text: &str) -> Result<Value, String> {
     let (id, span) = text.split_once(':').map_or((text, None), |(id, span)| (id, Some(span)));
-    let id = id.parse::<MemoryId>().map_err(|_| "not a memory id".to_owned())?;
+    if Handle::parse(id).is_none() && id.parse::<MemoryId>().is_err() {
+        return Err("not a memory id".to_owned());
+    }
     let Some(span) = span else {
-        return Ok(json!({"memory_id": id.to_string()}));
+        return Ok(json!({"memory_id": id}));
     };
     let offsets = span
         .split_once('-')
         .and_then(|(start, end)| start.parse::<u32>().ok().zip(end.parse::<u32>().ok()));
     let (start, end) = offsets.ok_or("the span must be START-END in bytes, such as 10-96")?;
-    Ok(json!({"memory_id": id.to_string(), "span_start": start, "span_end": end}))
+    Ok(json!({"memory_id": id, "span_start": start, "span_end": end}))
 }
 
 /// Reads a UTF-8 or UTF-16 file, or standard input for `-`, without its byte order mark.
 pub(super) fn read_text(path: &Path, bytes_max: usize) -> Result<String> {
-    let reading = || format!("read {}", path.display());
-    let input: Box<dyn Read> = if path == Path::new("-") {
-        Box::new(io::stdin())
-    } else {
-        Box::new(File::open(path).with_context(reading)?)
-    };
-    let mut bytes = Vec::new();
-    input
-        .take(bytes_max as u64 + 1)
-        .read_to_end(&mut bytes)
-        .with_context(reading)?;
-    let refused = |why: String| Failure::new(failure::USAGE, format!("{} {why}", path.display()));
-    if bytes.len() > bytes_max {
-        return Err(refused(format!("is larger than {bytes_max} bytes")).into());
+    if path == Path::new(input::STDIN) {
+        return input::read_text(io::stdin(), "standard input", bytes_max);
     }
-    Ok(decode(&bytes, LineEndings::Keep).map_err(|error| refused(format!("cannot be read: {error}")))?)
+    let name = path.display().to_string();
+    let file = File::open(path).with_context(|| format!("read {name}"))?;
+    input::read_text(file, &name, bytes_max)
 }
 
 /// A path with those parameters that have a value.
@@ -176,16 +178,12 @@ fn turns_table(turns: &Value) -> String {
         "compressed_size",
         "archived_at",
     ];
-    let head = [
-        "TRANSCRIPT",
-        "NAMESPACE",
-        "ROLE",
-        "CREATED",
-        "BYTES",
-        "STORED",
-        "ARCHIVED",
-    ];
-    table(&head, &rows_of(turns, &fields))
+    let head = ["ID", "NAMESPACE", "ROLE", "CREATED", "BYTES", "STORED", "ARCHIVED"];
+    let mut rows = rows_of(turns, &fields);
+    for row in &mut rows {
+        row[0] = short_id(&row[0]);
+    }
+    table(&head, &rows)
 }
 
 fn stats_table(stats: &Value) -> String {
@@ -197,10 +195,12 @@ fn stats_table(stats: &Value) -> String {
         "original_bytes",
         "compressed_bytes",
     ];
-    let head = ["NAMESPACE", "TURNS", "LINKED", "ARCHIVED", "BYTES", "STORED"];
+    let head = ["NAMESPACE", "MESSAGES", "LINKED", "ARCHIVED", "BYTES", "STORED"];
     let mut text = table(&head, &rows_of(&stats["namespaces"], &fields));
     if let Some(count) = stats["unindexed"].as_u64().filter(|count| *count > 0) {
-        text.push_str(&format!("{count} older turns are not counted until the next sweep\n"));
+        text.push_str(&format!(
+            "{count} older messages are not counted until the next sweep\n"
+        ));
     }
     text + ageing_note(stats)
 }
@@ -233,7 +233,7 @@ fn list(args: &List) -> Result<()> {
         }
     }
     if cursor.is_some() {
-        print_error(&format!("stopped at {limit} turns; raise --limit to see more"));
+        print_error(&format!("stopped at {limit} messages; raise --limit to see more"));
     }
     let all = json!({"transcripts": turns, "truncated": cursor.is_some()});
     args.common.output.show(&all, || turns_table(&all["transcripts"]))

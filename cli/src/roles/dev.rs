@@ -57,10 +57,10 @@ pub(crate) struct Args {
     /// With --nodes: number of data shards in a new cluster.
     #[arg(long, value_name = "NUMBER", default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..=1024))]
     shards: u32,
-    /// Start this many joined sites, which share the namespaces shared/* both ways. Each listens 100 ports above the last.
+    /// Start this many joined sites, which share the projects shared/* both ways. Each listens 100 ports above the last.
     #[arg(long, value_name = "NUMBER", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=5))]
     sites: u16,
-    /// With --sites: share verbatim turns too.
+    /// With --sites: share conversations too.
     #[arg(long, requires = "sites")]
     share_turns: bool,
     /// UDP address for other sites, if it differs from --listen. Bound only once a peer has been invited.

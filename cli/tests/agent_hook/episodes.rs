@@ -50,8 +50,8 @@ fn an_episode_has_its_activity_only_if_the_hook_was_told_so() {
     assert!(!turns.concat().contains("zebra"), "{turns:?}");
     for session in ["a", "b"] {
         assert!(
-            team.run(&["import", &team.log(session)])
-                .contains("transcript_records_written: 0")
+            team.run(&["import", &team.log(session), "--json"])
+                .contains("\"transcript_records_written\": 0")
         );
     }
     assert_eq!(team.page()["lines"], json!([]));

@@ -26,8 +26,8 @@ fn an_error_of_two_conversations_is_listed_until_its_command_passes_or_one_is_er
 
     team.flags = FLAGS;
     assert!(
-        team.run(&["import", &team.log("a")])
-            .contains("transcript_records_written: 0")
+        team.run(&["import", &team.log("a"), "--json"])
+            .contains("\"transcript_records_written\": 0")
     );
     fail(
         &team,

@@ -265,7 +265,11 @@ fn a_note_without_a_project_says_how_to_store_it_for_the_repository() {
         command
     };
     let added = in_repository(&["memory", "add", "Moor to port"]).output().unwrap();
-    assert!(stdout(&added).contains("It is personal"), "{}", stdout(&added));
+    assert!(
+        stdout(&added).contains("in your personal project"),
+        "{}",
+        stdout(&added)
+    );
     assert!(
         stderr(&added).contains("--project h.org/sea/port"),
         "{}",

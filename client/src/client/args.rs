@@ -113,6 +113,15 @@ impl ClientArgs {
         self.connect(Side::Admin)
     }
 
+    /// For calls that a tenant's administrator may also make on the public listener.
+    pub(crate) fn tenant_admin(&self) -> Result<Client> {
+        let has_only_public_url = variable_text("WAGGLE_URL").is_some() && variable_text("WAGGLE_ADMIN_URL").is_none();
+        match self.admin() {
+            Err(error) if has_only_public_url => self.public().map_err(|_| error),
+            client => client,
+        }
+    }
+
     /// For the public listener, with the sign-in of `waggle login --admin`.
     pub(crate) fn as_administrator(&self) -> Result<Client> {
         let base = self.base(Side::Public, self.context()?.as_ref())?;

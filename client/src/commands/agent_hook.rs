@@ -67,7 +67,7 @@ pub struct Args {
     /// With --episodes, also record the agent's next two sentences after a failed call.
     #[arg(long)]
     explanations: bool,
-    /// Send nothing from a folder that is not one of the tenant's listed repositories.
+    /// Send nothing from a folder that is not one of the tenant's listed projects.
     #[arg(long)]
     only_listed: bool,
     /// Run this client's model in the background to keep the project page.

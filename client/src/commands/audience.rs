@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use super::person::Common;
 use crate::client::percent;
+use crate::output::short_id;
 use crate::output::{cell, table};
 
 pub(super) const NOTES_PATH: &str = "/api/admin/team/end-user-notes";
@@ -13,9 +14,9 @@ pub(super) const REDACTION_ADVICE: &str = "to mask credentials, an operator sets
 
 #[derive(clap::Subcommand)]
 pub enum Verb {
-    /// List the notes without a project that every end user can read, from before release 0.9.0. Empty in a tenant without end users.
+    /// List the memories without a project that every end user can read, from before release 0.9.0. Empty in a tenant without end users.
     List(Common),
-    /// Keep notes from end users. The team reads them as before.
+    /// Keep memories from end users. The team reads them as before.
     Team(Notes),
 }
 
@@ -23,7 +24,7 @@ pub enum Verb {
 pub struct Notes {
     /// As printed by `list`.
     #[arg(required = true, value_name = "ID")]
-    ids: Vec<uuid::Uuid>,
+    ids: Vec<String>,
     #[command(flatten)]
     common: Common,
 }
@@ -35,9 +36,9 @@ pub fn run(verb: &Verb) -> Result<()> {
             let (client, tenant) = common.connect()?;
             let changed = ids
                 .iter()
-                .map(|id| client.delete(&format!("{NOTES_PATH}/{id}?tenant_id={tenant}")));
+                .map(|id| client.delete(&format!("{NOTES_PATH}/{}?tenant_id={tenant}", percent(id))));
             let notes = changed.collect::<Result<Vec<Value>>>()?;
-            let line = |note: &Value| format!("{}: {}.\n", cell(&note["id"]), cell(&note["readers"]));
+            let line = |note: &Value| format!("{}: {}.\n", short_id(&cell(&note["id"])), cell(&note["readers"]));
             common
                 .output
                 .show(&json!({"notes": notes}), || notes.iter().map(line).collect())
@@ -56,9 +57,15 @@ fn list(common: &Common) -> Result<()> {
     }
     common.output.show(&json!({"notes": notes}), || {
         if notes.is_empty() {
-            return "No note reaches the end users of an application.\n".to_owned();
+            return "No memory reaches the end users of an application.\n".to_owned();
         }
-        let row = |note: &Value| ["id", "updated_at", "content"].map(|name| cell(&note[name])).to_vec();
+        let row = |note: &Value| {
+            vec![
+                short_id(&cell(&note["id"])),
+                cell(&note["updated_at"]),
+                cell(&note["content"]),
+            ]
+        };
         table(&["ID", "UPDATED", "TEXT"], &notes.iter().map(row).collect::<Vec<_>>())
             + "Every end user can read these. `waggle audience team ID` keeps one for the team alone.\n"
     })

@@ -80,7 +80,7 @@ pub struct Args {
     /// Pause between two rounds of --watch.
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     interval_seconds: u64,
-    /// Leave out conversations that had a turn this recently. Default: 0, or 300 with --watch.
+    /// Leave out conversations that had a message this recently. Default: 0, or 300 with --watch.
     #[arg(long, value_name = "SECONDS")]
     idle_seconds: Option<u32>,
     /// Most tokens of one run, or with --watch, of 24 hours.
@@ -100,7 +100,7 @@ pub struct Args {
 
 #[derive(clap::Subcommand)]
 enum Verb {
-    /// Delete a project's curated memories, reopen what they closed, and make its conversations uncurated.
+    /// Delete a project's curated memories, bring back what they retired, and make its conversations uncurated.
     Undo(Undo),
 }
 

@@ -14,11 +14,13 @@ use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use waggle_config::limits::KEY_CACHE_AGE_MAX;
 use waggle_domain::base::encoding::{LineEndings, decode};
-use waggle_domain::base::handle::Handle;
-use waggle_domain::base::id::{MemoryId, TenantId};
+use waggle_domain::base::id::TenantId;
 use waggle_domain::base::owner::PERSONAL;
 
 use super::person::Person;
+use super::person::Writers;
+use crate::input::Terminal;
+use crate::output::short_id;
 use scan::{add_lists, findings, left_to_do, own, print_lists, scan};
 
 const PATH: &str = "/api/admin/erasures";
@@ -28,13 +30,13 @@ const POLL_EVERY: Duration = Duration::from_millis(300);
 
 #[derive(clap::Args)]
 pub struct Args {
-    /// A memory, and the episodes that it is derived from.
-    #[arg(long, group = "what", value_name = "ID", value_parser = full_or_short_id)]
+    /// A memory, and the messages that it is derived from.
+    #[arg(long, group = "what", value_name = "ID")]
     memory: Option<String>,
-    /// A session, and the memories that only it supports. Without admin:write, only what you wrote in it.
+    /// A conversation, and the memories that only it supports. Without admin:write, only what you wrote in it.
     #[arg(long, group = "what", value_name = "ID")]
     session: Option<String>,
-    /// Everything that an author wrote, such as key:Q1xVlMAHLO73, and the same person under any other credential.
+    /// Everything that one writer wrote under any credential. Give their name, or a credential such as key:Q1xVlMAHLO73.
     #[arg(long, group = "what")]
     author: Option<String>,
     /// Everything that matches a regular expression. For a secret use --stdin.
@@ -46,12 +48,18 @@ pub struct Args {
     /// Erase nothing new; list what earlier erasures left to review, and wait for them.
     #[arg(long, group = "what", conflicts_with = "dry_run")]
     status: bool,
-    /// A whole project or end user, with its name. With --session: only that session of it.
+    /// Erase nothing; record that this memory has been reviewed and has no erased words. May be repeated.
+    #[arg(long, group = "what", value_name = "ID", conflicts_with_all = ["dry_run", "project"])]
+    reviewed: Vec<String>,
+    /// A whole project or end user, with its name. With --session: only that conversation of it.
     #[arg(long, required_unless_present = "what", conflicts_with_all = ["memory", "author", "pattern", "stdin", "status"])]
     project: Option<String>,
     /// Only count and list.
     #[arg(long)]
     dry_run: bool,
+    /// Do not ask. A script is never asked.
+    #[arg(long)]
+    yes: bool,
     /// How long to wait for the nodes. The work continues afterwards.
     #[arg(long, value_name = "SECONDS", default_value_t = WAIT_SECONDS)]
     wait: u32,
@@ -65,26 +73,90 @@ pub struct Args {
 }
 
 pub fn run(args: &Args) -> Result<()> {
+    let terminal = Terminal::find(args.stdin).filter(|_| !args.yes && !args.dry_run);
     if let Some(session) = &args.session
         && let Some(author) = as_author(args)
     {
-        return own(&author, session, args.project.as_deref(), args.dry_run, args.output);
+        let body = json!({"session_id": session, "project": args.project, "dry_run": args.dry_run});
+        if let Some(terminal) = &terminal {
+            confirm(&author, scan::OWN_PATH, std::slice::from_ref(&body), terminal)?;
+        }
+        return own(&author, body, args.output);
     }
-    let client = args.client.admin()?;
+    let client = args.client.tenant_admin()?;
     let (mut report, tenant) = (json!({}), args.tenant_id.as_ref().map_or("", TenantId::as_str));
+    if !args.reviewed.is_empty() {
+        return mark_reviewed(&client, tenant, args);
+    }
+    let author = args
+        .author
+        .as_deref()
+        .map(|given| Writers::credential(&client, tenant, given))
+        .transpose()?;
     if args.status {
         add_review(&client, tenant, &mut report)?;
     } else {
-        scan(&client, PATH, selector(args)?, &mut report)?;
+        refuse_message(args)?;
+        let body = selector(args, author.as_deref())?;
+        if let Some(terminal) = &terminal {
+            confirm(&client, PATH, std::slice::from_ref(&body), terminal)?;
+        }
+        scan(&client, PATH, body, &mut report)?;
     }
     if !args.dry_run {
         add_status(&client, tenant, args.wait, &mut report)?;
         let others = report["other_authors"].as_array().into_iter().flatten().map(cell);
-        let authors = BTreeSet::from_iter(others.chain(args.author.clone()));
+        let authors = BTreeSet::from_iter(others.chain(author));
         add_peer_commands(&mut report, &Vec::from_iter(authors), &[]);
     }
     args.output.show(&report, || summary(&report))?;
     check(&report)
+}
+
+/// A search prints the IDs of messages too. "No such memory" would tell somebody who has just seen a secret that it is gone.
+fn refuse_message(args: &Args) -> Result<()> {
+    if let Some(id) = &args.memory
+        && let Ok(reader) = args.client.public()
+        && let Some(message) = super::memory::message(&reader, id)
+    {
+        let conversation = quoted(&cell(&message["session"]));
+        let next = format!("erase its words with --stdin, or its conversation with --session {conversation}");
+        return Err(Failure::new(failure::USAGE, format!("{id} is a message, not a memory"))
+            .next(next)
+            .into());
+    }
+    Ok(())
+}
+
+/// Shows what these selectors would take, and fails unless the person agrees.
+fn confirm(client: &Client, path: &str, selectors: &[Value], terminal: &Terminal) -> Result<()> {
+    let mut preview = json!({});
+    for selector in selectors {
+        let mut body = selector.clone();
+        body["dry_run"] = json!(true);
+        scan(client, path, body, &mut preview)?;
+    }
+    print_error(format!("{}{}", findings(&preview), left_to_do(&preview)).trim_end());
+    if terminal.agrees("Erase this for good? [y/N] ") {
+        return Ok(());
+    }
+    let failure = Failure::new(failure::USAGE, "nothing was erased");
+    Err(failure.next("answer the question with y, or pass --yes").into())
+}
+
+fn mark_reviewed(client: &Client, tenant: &str, args: &Args) -> Result<()> {
+    let mut reviewed = Vec::new();
+    for ids in args.reviewed.chunks(waggle_config::limits::IDS_PER_CALL_MAX) {
+        let reply = client.post(
+            &format!("{PATH}/review"),
+            &json!({"tenant_id": tenant, "memory_ids": ids}),
+        )?;
+        reviewed.extend(reply["reviewed"].as_array().into_iter().flatten().map(cell));
+    }
+    let ids = Vec::from_iter(reviewed.iter().map(|id| short_id(id))).join(", ");
+    args.output.show(&json!({"reviewed": reviewed}), || {
+        format!("Reviewed: {ids}. `waggle erase --status` lists what is left.\n")
+    })
 }
 
 /// The public listener, for a caller who is no administrator. An administrator never gets less than the whole session.
@@ -92,7 +164,7 @@ fn as_author(args: &Args) -> Option<Client> {
     let tenant = args.tenant_id.as_ref().map_or("", TenantId::as_str);
     let refusal = args
         .client
-        .admin()
+        .tenant_admin()
         .and_then(|admin| admin.post(PATH, &json!({"tenant_id": tenant})))
         .err()?;
     let refusal = Failure::from_error(&refusal);
@@ -106,30 +178,39 @@ fn as_author(args: &Args) -> Option<Client> {
     (!is_administrator && (tenant.is_empty() || me["tenant_id"] == tenant)).then_some(client)
 }
 
+fn personal_projects(person: &Person) -> [String; 2] {
+    ["", "/*"].map(|below| format!("{PERSONAL}/{}{below}", person.id))
+}
+
+/// The selectors of a person's own projects, and then that of what they wrote elsewhere.
+fn selectors_of(tenant: &str, person: &Person) -> Vec<Value> {
+    let projects = personal_projects(person).map(|name| json!({"tenant_id": tenant, "whole_project": name}));
+    let first = person.credentials.first();
+    let written = first.map(|first| json!({"tenant_id": tenant, "author": first.author}));
+    projects.into_iter().chain(written).collect()
+}
+
+pub(super) fn confirm_person(client: &Client, tenant: &str, person: &Person, terminal: &Terminal) -> Result<()> {
+    // Their own projects have only their own words, which the last selector counts too.
+    let selectors = selectors_of(tenant, person);
+    confirm(client, PATH, &selectors[selectors.len() - 1..], terminal)
+}
+
 /// Erases the personal projects of a removed person, and what they wrote elsewhere.
 pub(super) fn person(client: &Client, tenant: &str, person: &Person) -> Result<Value> {
     // Other gateways accept the credentials for this long.
     pause(KEY_CACHE_AGE_MAX)?;
     let mut report = json!({});
-    let personal = ["", "/*"].map(|below| format!("{PERSONAL}/{}{below}", person.id));
-    let projects = personal
-        .each_ref()
-        .map(|name| json!({"tenant_id": tenant, "whole_project": name}));
-    let written = person
-        .credentials
-        .first()
-        .map(|first| json!({"tenant_id": tenant, "author": first.author}));
-    for body in projects {
-        scan(client, PATH, body, &mut report)?;
-    }
-    if let Some(body) = written {
-        // Only the person could copy a personal line, and their copies go now.
-        report["review"] = Value::Null;
+    for body in selectors_of(tenant, person) {
+        if body["author"].is_string() {
+            // Only the person could copy a personal line, and their copies go now.
+            report["review"] = Value::Null;
+        }
         scan(client, PATH, body, &mut report)?;
     }
     add_status(client, tenant, WAIT_SECONDS, &mut report)?;
     let authors = Vec::from_iter(person.credentials.iter().map(|one| one.author.clone()));
-    add_peer_commands(&mut report, &authors, &personal);
+    add_peer_commands(&mut report, &authors, &personal_projects(person));
     Ok(report)
 }
 
@@ -182,11 +263,17 @@ pub(super) fn check(report: &Value) -> Result<()> {
             .map(|(kind, count)| format!("{kind} ({count})"))
             .collect();
         let what = format!("the search after the erasure still found it in: {}", found.join(", "));
-        let next = "stop whatever writes it and run this again; a session ID goes with --session, a project name with --project, \
+        let next = "stop whatever writes it and run this again; a conversation's ID goes with --session, a project name with --project, \
                     an agent name only with its tenant, and merged tags after `waggle cluster finalize-upgrade`";
         return Err(Failure::new(failure::CHECK_FAILED, what).next(next).into());
     }
-    check_complete(report, "waggle erase --status")
+    check_complete(report, "waggle erase --status")?;
+    if report["needs_review"] == true && report["dry_run"] != true {
+        let what = "the erasure is not finished, because the listed memories may still have erased words";
+        let next = "erase those that do, and record the others with `waggle erase --reviewed ID`";
+        return Err(Failure::new(failure::PARTIAL, what).next(next).into());
+    }
+    Ok(())
 }
 
 /// `again` is the command that asks once more.
@@ -199,35 +286,13 @@ pub fn check_complete(report: &Value, again: &str) -> Result<()> {
     Ok(())
 }
 
-fn full_or_short_id(text: &str) -> Result<String> {
-    if Handle::parse(text).is_some() {
-        return Ok(text.to_owned());
-    }
-    Ok(text.parse::<MemoryId>()?.to_string())
-}
-
-/// Only a credential that reads the memory can look up its short ID.
-fn full_id(args: &Args, id: &str) -> Result<String> {
-    let Some(handle) = Handle::parse(id) else {
-        return Ok(id.to_owned());
-    };
-    let advice = "look up the short ID; `waggle memory show` prints the full one";
-    let client = args.client.public().context(advice)?;
-    match client.get(&format!("/api/graph/nodes/{}", percent(id))) {
-        Err(error) if Failure::from_error(&error).exit == failure::NOT_FOUND => {
-            Ok(super::trash::id_of(&client, handle)?.to_string())
-        }
-        memory => Ok(cell(&memory.context(advice)?["id"])),
-    }
-}
-
-fn selector(args: &Args) -> Result<Value> {
+fn selector(args: &Args, author: Option<&str>) -> Result<Value> {
     let mut body = json!({
         "tenant_id": args.tenant_id.as_ref().map(TenantId::as_str),
-        "memory_id": args.memory.as_deref().map(|id| full_id(args, id)).transpose()?,
+        "memory_id": args.memory,
         "session_id": args.session,
         "project": args.project,
-        "author": args.author,
+        "author": author,
         "pattern": args.pattern,
         "text": args.stdin.then(|| read_text(std::io::stdin(), "standard input")).transpose()?,
         "dry_run": args.dry_run,

@@ -31,16 +31,16 @@ const NAME: &str = "ingest-transcript-handoff";
 
 #[derive(clap::Args)]
 pub struct Args {
-    /// Transcript file, or a conversation of Claude Code, Codex, ChatGPT or a chat API; - reads standard input.
+    /// A file with messages, or a conversation of Claude Code, Codex, ChatGPT or a chat API; - reads standard input.
     #[arg(long, value_name = "PATH", default_value = "-")]
     input: String,
-    /// Override the transcript's project.
+    /// Override the conversation's project.
     #[arg(long)]
     project: Option<String>,
-    /// Override the transcript's agent ID.
+    /// Override the conversation's agent ID.
     #[arg(long)]
     agent_id: Option<String>,
-    /// Override the transcript's session ID.
+    /// Override the conversation's ID.
     #[arg(long)]
     session_id: Option<String>,
     /// Path prefix of the output files. Default: derived from the scope, in the working directory.
@@ -67,7 +67,7 @@ pub struct Args {
     /// Idle timeout for standard input. Default: none.
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=86_400))]
     read_timeout_seconds: Option<u64>,
-    /// Check the transcript and report what would be stored, without storing it.
+    /// Check the conversation and report what would be stored, without storing it.
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]

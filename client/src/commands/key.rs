@@ -3,7 +3,7 @@
 use crate::client::ClientArgs;
 use crate::commands::person::{self, Restriction};
 use crate::output::{Detail, JsonArgs, OutputArgs, decode, print_error, row, table};
-use anyhow::{Result, bail};
+use anyhow::Result;
 use serde_json::{Value, json};
 use waggle_config::runtime::clock::{Clock as _, System};
 
@@ -175,12 +175,7 @@ fn create(args: &Create) -> Result<()> {
         other => other,
     };
     let created: CreatedKey = decode(&created?)?;
-    if !rules.is_empty() && created.info.permissions.is_empty() {
-        admin.delete(&format!("/api/admin/keys/{}", created.info.key_id))?;
-        bail!(
-            "this gateway does not support namespace permissions; its unrestricted key was revoked; upgrade the gateway"
-        );
-    }
+
     args.output
         .show_or_tell(args.detail, &shape_new(&created, &now()), &summary_of_new(&created))
 }
@@ -235,11 +230,18 @@ fn list(args: &List) -> Result<()> {
             format!("/api/admin/keys?tenant_id={tenant}")
         }
     };
-    let page: KeyPage = decode(&args.client.admin()?.get_all(&path, "keys")?)?;
+    let admin = args.client.admin()?;
+    let mut page: KeyPage = decode(&admin.get_all(&path, "keys")?)?;
     let now = now();
     let keys: Vec<Value> = page.keys.iter().map(|key| shape(key, &now)).collect();
     let data = json!({"api_keys": keys, "truncated": page.truncated});
-    args.output.show(&data, || keys_table(&page.keys, &now))
+    args.output.show(&data, || {
+        let writers = person::Writers::of(&admin, args.tenant_id.as_deref().unwrap_or_default());
+        for key in &mut page.keys {
+            key.created_by = writers.name(&key.created_by);
+        }
+        keys_table(&page.keys, &now)
+    })
 }
 
 /// The last column appears only if a key has namespace permissions.

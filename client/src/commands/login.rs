@@ -96,11 +96,10 @@ pub fn login(args: &Login) -> Result<()> {
                 without_mcp(&context.mcp_url)
             );
         }
-        let shows_name = std::io::stdout().is_terminal() && !name.is_empty();
         format!(
             "Signed in to {} as {}.\nNext: `waggle connect {}`\n",
             context.tenant,
-            if shows_name { &name } else { &user.author },
+            if name.is_empty() { &user.author } else { &name },
             without_mcp(&context.mcp_url)
         )
     })

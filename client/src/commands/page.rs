@@ -2,8 +2,6 @@
 
 mod failures;
 
-use std::io::IsTerminal as _;
-
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use waggle_domain::base::owner::PERSONAL;
@@ -12,8 +10,8 @@ use waggle_domain::state::curation::{DEMOTED, PINNED};
 
 use super::agent_hook::context::marks_of;
 use super::memory::change;
-use super::memory::summary::short_id;
 use crate::client::{ClientArgs, percent};
+use crate::output::short_id;
 use crate::output::{OutputArgs, decode, print, print_error, table};
 use crate::project::Project;
 use crate::responses::{AgentContext, ContextLine, Memory};
@@ -24,17 +22,17 @@ const SUGGESTIONS: &str = "Suggestions";
 
 #[derive(clap::Subcommand)]
 pub enum Verb {
-    /// List the lines of the page.
+    /// List the memories on the page.
     Show(Show),
     /// Print the page as Markdown.
     Export(Source),
-    /// Change a line. The curator leaves it alone from then on.
+    /// Change a memory. The curator leaves it alone from then on.
     Edit(change::Edit),
-    /// Make a suggestion a line of the page.
+    /// Put a suggestion on the page.
     Confirm(Confirm),
-    /// Take a line or a suggestion off the page. Its history stays.
+    /// Take a memory or a suggestion off the page. Its history stays.
     Retire(Line),
-    /// Bring back a line that was retired or superseded.
+    /// Bring back a memory that was retired or replaced.
     Restore(Line),
     /// Take a recurring failure off the list.
     Hide(failures::Hide),
@@ -51,7 +49,7 @@ pub struct Source {
     /// Default: the project of the current directory.
     #[arg(long, env = "WAGGLE_PROJECT")]
     project: Option<String>,
-    /// Also list up to 200 suggestions, and as many notes that are demoted or do not fit. `show` adds the lines retired lately.
+    /// Also list up to 200 suggestions, and as many memories that are demoted or do not fit. `show` adds those retired lately.
     #[arg(long)]
     all: bool,
     #[command(flatten)]
@@ -68,7 +66,7 @@ pub struct Show {
 
 #[derive(clap::Args)]
 pub struct Line {
-    /// The memory's ID or handle, as printed by `show`.
+    /// The memory's ID, as printed by `show`.
     id: String,
     #[command(flatten)]
     client: ClientArgs,
@@ -80,10 +78,10 @@ pub struct Line {
 pub struct Confirm {
     #[command(flatten)]
     line: Line,
-    /// Apply it for the whole team, in every repository.
+    /// Apply it for the whole team, in every project.
     #[arg(long)]
     everywhere: bool,
-    /// Make it your own preference, in every repository.
+    /// Make it your own preference, in every project.
     #[arg(long, conflicts_with = "everywhere")]
     personal: bool,
 }
@@ -168,7 +166,7 @@ fn show(args: &Show) -> Result<()> {
                 None => origin.clone(),
             };
             let cells: [&str; 6] = [
-                &line.node_id,
+                &short_id(&line.node_id),
                 title,
                 origin,
                 &line.evidence_count.to_string(),
@@ -182,7 +180,7 @@ fn show(args: &Show) -> Result<()> {
         let mut text = table(&["ID", "SECTION", "ORIGIN", "EVIDENCE", "AGE", "TEXT"], &rows);
         if page.lines_omitted > 0 && !args.source.all {
             text += &format!(
-                "\nLines that do not fit: {}. Add --all to list them.\n",
+                "\nMemories that do not fit: {}. Add --all to list them.\n",
                 page.lines_omitted
             );
         }
@@ -242,13 +240,8 @@ fn update(line: &Line, change: &Value, verb: &str) -> Result<()> {
     line.output.show(&updated, || outcome(verb, &memory))
 }
 
-/// Scripts read the line with the full ID.
 fn outcome(verb: &str, memory: &Memory) -> String {
-    if std::io::stdout().is_terminal() {
-        format!("#{} is {verb}.\n", short_id(&memory.id))
-    } else {
-        format!("{verb} {}\n", memory.id)
-    }
+    format!("{} is {verb}.\n", short_id(&memory.id))
 }
 
 fn change_scope(line: &Line, project: &str) -> Result<()> {
@@ -259,8 +252,9 @@ fn change_scope(line: &Line, project: &str) -> Result<()> {
     }
     let stored = client.post(&format!("{}/scope", path_of(&line.id)), &change)?;
     let memory: Memory = decode(&stored)?;
-    line.output
-        .show(&stored, || format!("confirmed for every repository as {}\n", memory.id))
+    line.output.show(&stored, || {
+        format!("It is confirmed for every project, as {}.\n", short_id(&memory.id))
+    })
 }
 
 fn set_pinned(line: &Line, is_pinned: bool) -> Result<()> {

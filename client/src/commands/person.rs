@@ -1,9 +1,9 @@
 //! `waggle person`: the people and services of a tenant.
 
-use std::io::IsTerminal as _;
-
-use crate::client::{Client, ClientArgs, variable_text};
+use crate::client::{Client, ClientArgs};
 use crate::failure::{self, Failure};
+use crate::input::Terminal;
+use crate::output::print_warnings;
 use crate::output::{Detail, OutputArgs, decode, print_error, row, table};
 use anyhow::Result;
 use serde::Deserialize;
@@ -32,13 +32,13 @@ pub(super) struct Credential {
 // Without any of these, a listed person's key or invitation has that person's permissions.
 #[derive(clap::Args)]
 pub struct Restriction {
-    /// Restrict the key: it may read memories in these namespaces (NAME, PREFIX/* or *).
+    /// Restrict the key: it may read memories in these projects (NAME, PREFIX/* or *).
     #[arg(long, value_name = "PATTERN", value_delimiter = ',')]
     read: Vec<String>,
-    /// Restrict the key: it may read and write memories in these namespaces.
+    /// Restrict the key: it may read and write memories in these projects.
     #[arg(long, value_name = "PATTERN", value_delimiter = ',')]
     write: Vec<String>,
-    /// Restrict the key: it may read memories and transcripts in these namespaces.
+    /// Restrict the key: it may read memories and conversations in these projects.
     #[arg(long, value_name = "PATTERN", value_delimiter = ',')]
     transcripts: Vec<String>,
 }
@@ -91,13 +91,10 @@ pub struct Common {
 impl Common {
     /// The client, and the tenant that was named.
     pub(super) fn connect(&self) -> Result<(Client, &str)> {
-        let has_only_public_url = variable_text("WAGGLE_URL").is_some() && variable_text("WAGGLE_ADMIN_URL").is_none();
-        let client = match self.client.admin() {
-            // A tenant's administrator may be served on the public listener.
-            Err(error) if has_only_public_url => self.client.public().map_err(|_| error),
-            client => client,
-        };
-        Ok((client?, self.tenant_id.as_ref().map_or("", TenantId::as_str)))
+        Ok((
+            self.client.tenant_admin()?,
+            self.tenant_id.as_ref().map_or("", TenantId::as_str),
+        ))
     }
 }
 
@@ -162,6 +159,9 @@ pub struct Remove {
     /// Also erase their personal memory and all that they wrote under any credential. This cannot be undone.
     #[arg(long)]
     erase: bool,
+    /// With --erase, do not ask.
+    #[arg(long)]
+    yes: bool,
     #[command(flatten)]
     common: Common,
     #[command(flatten)]
@@ -231,7 +231,7 @@ fn set_promoted(client: &Client, tenant: &str, args: &Named, promotes: bool) -> 
         client.delete(&path)?
     };
     let name = &args.person;
-    let is_unchanged = was_promoted == Some(promotes) && std::io::stdout().is_terminal();
+    let is_unchanged = was_promoted == Some(promotes);
     args.common.output.show(&response, || match (promotes, is_unchanged) {
         (true, true) => format!("{name} is an administrator already, so nothing changed.\n"),
         (false, true) => format!("{name} was not promoted, so nothing changed.\n"),
@@ -270,7 +270,6 @@ pub fn run(verb: &Verb) -> Result<()> {
                 }
             }
             common.output.show(&response, || people_table(&people))?;
-            // Scripts read the table, so its columns stay.
             for person in &people {
                 if let Some(until) = invitations.get(&person.id) {
                     print_error(&format!(
@@ -301,31 +300,36 @@ pub fn run(verb: &Verb) -> Result<()> {
             &path_of(person)?,
             &json!({"name": name, "readmit": readmit, "groups": details.groups, "authors": details.author}),
         )?,
-        Verb::Remove(remove) => client.delete(&path_of(&remove.person)?)?,
+        Verb::Remove(remove) => {
+            let path = path_of(&remove.person)?;
+            if remove.erase
+                && !remove.yes
+                && let Some(terminal) = Terminal::find(false)
+            {
+                let id = find(&client, tenant, &remove.person)?;
+                let (_, people) = list(&client, tenant)?;
+                for person in people.iter().filter(|person| person.id == id) {
+                    super::erase::confirm_person(&client, tenant, person, &terminal)?;
+                }
+            }
+            client.delete(&path)?
+        }
     };
     let people: [Person; 1] = [decode(&response)?];
-    for warning in response["warnings"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter_map(Value::as_str)
-    {
-        print_error(&format!("warning: {warning}"));
-    }
-    if matches!(verb, Verb::Add(_) | Verb::Edit(Edit { name: Some(_), .. })) && std::io::stderr().is_terminal() {
+    print_warnings(&response);
+    if matches!(verb, Verb::Add(_) | Verb::Edit(Edit { name: Some(_), .. })) {
         warn_of_namesake(&client, tenant, &people[0]);
     }
-    let said = summary(verb, &people[0]).unwrap_or_else(|| people_table(&people));
+    let (said, detail) = summary(verb, &people[0]).unwrap_or_default();
+    let output = common.output.with(detail);
     let Verb::Remove(Remove { erase: true, .. }) = verb else {
-        return common.output.show(&response, || said);
+        return output.show(&response, || said);
     };
     let mut report = super::erase::person(&client, tenant, &people[0])?;
     response["erasure"] = report.clone();
     // The person was found, so nothing was misspelled.
     report["nothing_matched"] = json!(false);
-    common
-        .output
-        .show(&response, || said + &super::erase::summary(&report))?;
+    output.show(&response, || said + &super::erase::summary(&report))?;
     super::erase::check(&report)
 }
 
@@ -341,36 +345,41 @@ fn warn_of_namesake(client: &Client, tenant: &str, Person { id, name, .. }: &Per
     }
 }
 
-/// What happened to a person, if a terminal is to be told.
-fn summary(verb: &Verb, person: &Person) -> Option<String> {
+/// What happened to a person, and whether the whole record is wanted instead.
+fn summary(verb: &Verb, person: &Person) -> Option<(String, Detail)> {
+    let (Verb::Add(Add { detail, .. }) | Verb::Edit(Edit { detail, .. }) | Verb::Remove(Remove { detail, .. })) = verb
+    else {
+        return None;
+    };
     let name = &person.name;
     let groups = match person.groups.as_slice() {
         [] => "no group".to_owned(),
         groups => groups.join(", "),
     };
-    Some(match verb {
-        Verb::Add(add) if add.detail.is_summary() && add.service => {
+    let said = match verb {
+        Verb::Add(add) if add.service => {
             format!(
                 "Added the service {name}. `waggle key create --person {}` gives it a key.\n",
                 person.id
             )
         }
-        Verb::Add(add) if add.detail.is_summary() => {
+        Verb::Add(_) => {
             format!(
                 "Added {name}, who is in {groups}. `waggle person invite --again {}` lets them sign in.\n",
                 person.id
             )
         }
-        Verb::Edit(edit) if edit.detail.is_summary() && edit.readmit => {
+        Verb::Edit(edit) if edit.readmit => {
             format!("Readmitted {name}, who is in {groups}. Their revoked keys stay revoked.\n")
         }
-        Verb::Edit(edit) if edit.detail.is_summary() => format!("Changed {name}, who is in {groups}.\n"),
-        Verb::Remove(remove) if remove.detail.is_summary() => {
+        Verb::Edit(_) => format!("Changed {name}, who is in {groups}.\n"),
+        Verb::Remove(remove) => {
             let kept = if remove.erase { "" } else { " What they wrote stays." };
             format!("Removed {name}. Their keys and sign-ins end within 5 s.{kept}\n")
         }
         _ => return None,
-    })
+    };
+    Some((said, *detail))
 }
 
 fn list(client: &Client, tenant: &str) -> Result<(Value, Vec<Person>)> {
@@ -393,6 +402,47 @@ fn invitations(client: &Client, tenant: &str) -> std::collections::BTreeMap<Stri
         ))
     };
     keys.filter_map(invitation).collect()
+}
+
+/// The names of the writers behind credentials such as `key:ID`.
+pub struct Writers(std::collections::BTreeMap<String, String>);
+
+impl Writers {
+    /// Knows nobody if the caller may not list people.
+    pub fn of(client: &Client, tenant: &str) -> Self {
+        let (_, people) = list(client, tenant).unwrap_or_default();
+        let mut names = std::collections::BTreeMap::new();
+        for person in people {
+            names.extend(
+                person
+                    .credentials
+                    .into_iter()
+                    .map(|one| (one.author, person.name.clone())),
+            );
+        }
+        Self(names)
+    }
+
+    pub fn name(&self, credential: &str) -> String {
+        self.0.get(credential).map_or(credential, String::as_str).to_owned()
+    }
+
+    /// A credential of the person with this name or ID. Anything else is taken for a credential already.
+    pub(super) fn credential(client: &Client, tenant: &str, given: &str) -> Result<String> {
+        if given.contains(':') {
+            return Ok(given.to_owned());
+        }
+        let id = match find(client, tenant, given) {
+            Err(error) if Failure::from_error(&error).exit == failure::NOT_FOUND => return Ok(given.to_owned()),
+            found => found?,
+        };
+        let (_, people) = list(client, tenant)?;
+        let own = people
+            .into_iter()
+            .filter(|person| person.id == id)
+            .flat_map(|person| person.credentials);
+        Ok(own.map(|one| one.author).next().unwrap_or_else(|| given.to_owned()))
+    }
 }
 
 /// The ID of the one person with this ID or name.

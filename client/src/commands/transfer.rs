@@ -46,7 +46,7 @@ pub struct Export {
     /// Only what this agent wrote or provided evidence for.
     #[arg(long)]
     agent_id: Option<String>,
-    /// Only what is derived from this session.
+    /// Only what is derived from this conversation.
     #[arg(long)]
     session_id: Option<String>,
     /// How to handle text that looks like a credential.
@@ -157,9 +157,7 @@ pub fn export(args: Export) -> Result<()> {
             }
             part.persist(&path)
                 .with_context(|| format!("write {}", path.display()))?;
-            if io::stdout().is_terminal() {
-                print(&format!("Exported to {}.\n", path.display()))?;
-            }
+            print(&format!("Exported to {}.\n", path.display()))?;
             if std::fs::metadata(&path).is_ok_and(|file| file.len() > UPLOAD_BYTES_MAX as u64) {
                 eprintln!(
                     "warning: {} exceeds the import limit of {} MiB; export each project separately (--project)",

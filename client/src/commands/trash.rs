@@ -1,7 +1,5 @@
 //! `waggle trash`: deleted memories, links and turns, until their period ends.
 
-use std::io::IsTerminal as _;
-
 use anyhow::Result;
 use serde_json::{Value, json};
 use waggle_domain::base::handle::Handle;
@@ -10,6 +8,7 @@ use waggle_domain::base::id::MemoryId;
 use crate::client::{Client, ClientArgs, percent};
 use crate::failure::{self, Failure};
 use crate::output::{OutputArgs, cell, print_error, table};
+use crate::output::{short_id, text_cell};
 
 const PREVIEW_CHARS_MAX: usize = 60;
 /// The items in which a short ID is looked for.
@@ -40,7 +39,7 @@ pub enum Verb {
 
 #[derive(clap::Args)]
 pub struct Selection {
-    /// One memory, link or turn.
+    /// One memory, link or message.
     id: Option<String>,
     /// All that one call deleted, by its number in the list.
     #[arg(long, value_name = "NUMBER")]
@@ -103,7 +102,7 @@ pub fn run(verb: &Verb) -> Result<()> {
         if body["after"].is_null() {
             break;
         }
-        print_error(&format!("{} memories and {} turns so far", sums[0].1, sums[2].1));
+        print_error(&format!("{} memories and {} messages so far", sums[0].1, sums[2].1));
     }
     if let Some(batch) = selection.batch.filter(|_| sums.iter().all(|(_, sum)| *sum == 0)) {
         return Err(
@@ -116,7 +115,7 @@ pub fn run(verb: &Verb) -> Result<()> {
     selection.output.show(&Value::from_iter(sums), || {
         table(
             &["KIND", done],
-            &shown.map(|(name, sum)| vec![name.to_owned(), sum.to_string()]),
+            &shown.map(|(name, sum)| vec![name.replace("turns", "messages"), sum.to_string()]),
         )
     })?;
     if kept > 0 {
@@ -128,7 +127,7 @@ pub fn run(verb: &Verb) -> Result<()> {
 }
 
 /// The item with this short ID among the newest in the trash.
-pub(super) fn id_of(client: &Client, handle: Handle) -> Result<MemoryId> {
+fn id_of(client: &Client, handle: Handle) -> Result<MemoryId> {
     let page = list(client, json!({}), SEARCHED_MAX)?;
     let items = page["items"].as_array().into_iter().flatten();
     for id in items.filter_map(|item| item["id"].as_str()?.parse::<MemoryId>().ok()) {
@@ -138,8 +137,13 @@ pub(super) fn id_of(client: &Client, handle: Handle) -> Result<MemoryId> {
     }
     let failure = Failure::new(failure::NOT_FOUND, format!("{handle} was not found"));
     Err(failure
-        .next("give the full ID, from `waggle trash list` or `waggle memory show`")
+        .next("see `waggle trash list`; for an older item, give the full ID from its --json")
         .into())
+}
+
+/// Whether a deleted item can be restored. The trash may be off.
+pub(super) fn has(client: &Client, id: &str) -> bool {
+    list(client, json!({"id": id}), 1).is_ok_and(|page| page["items"][0].is_object())
 }
 
 fn list(client: &Client, mut arguments: Value, limit: usize) -> Result<Value> {
@@ -166,22 +170,26 @@ fn list(client: &Client, mut arguments: Value, limit: usize) -> Result<Value> {
 
 fn overview(page: &Value, is_partial: bool) -> String {
     let row = |item: &Value| {
-        let preview = cell(&item["preview"]);
-        let mut text: String = preview.chars().take(PREVIEW_CHARS_MAX).collect();
-        text.extend((text.len() < preview.len()).then_some('…'));
-        let day = cell(&item["expires_at"]).chars().take("2000-01-01".len()).collect();
-        ["batch", "id", "kind", crate::output::project_field(item), "cause"]
-            .map(|field| cell(&item[field]))
-            .into_iter()
-            .chain([day, text])
-            .collect()
+        let kind = match cell(&item["kind"]) {
+            kind if kind == "turn" => "message".to_owned(),
+            kind => kind,
+        };
+        vec![
+            cell(&item["batch"]),
+            short_id(&cell(&item["id"])),
+            kind,
+            cell(&item[crate::output::project_field(item)]),
+            cell(&item["cause"]),
+            cell(&item["expires_at"]).chars().take("2000-01-01".len()).collect(),
+            text_cell(&cell(&item["preview"]), PREVIEW_CHARS_MAX),
+        ]
     };
     let rows: Vec<Vec<String>> = page["items"].as_array().into_iter().flatten().map(row).collect();
     match rows[..] {
         [] if page["days"] == 0 => {
             "The trash is off. An operator turns it on with `days` in the [trash] section of the policy.\n".to_owned()
         }
-        [] if is_partial && std::io::stdout().is_terminal() => "Nothing of yours is in the trash.\n".to_owned(),
+        [] if is_partial => "Nothing of yours is in the trash.\n".to_owned(),
         [] => "The trash is empty.\n".to_owned(),
         _ => {
             table(&["BATCH", "ID", "KIND", "PROJECT", "CAUSE", "UNTIL", "TEXT"], &rows)

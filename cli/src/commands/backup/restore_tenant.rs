@@ -43,7 +43,7 @@ pub(crate) struct Args {
     /// Roll an existing tenant back, deleting what the backup lacks. Takes that tenant's ID, as a confirmation.
     #[arg(long, value_name = "ID")]
     replace: Option<TenantId>,
-    /// With --replace, keep the memories and turns that the backup lacks.
+    /// With --replace, keep the memories and messages that the backup lacks.
     #[arg(long, requires = "replace")]
     keep_later: bool,
     /// Go on although items that were not erased cannot return whole.

@@ -108,7 +108,7 @@ impl Demo {
         }
         Ok(json!({
             "title": "A conversation is stored",
-            "text": format!("{} turns gave {extracted} new memories, {reused} were already stored", TURNS.len()),
+            "text": format!("{} messages gave {extracted} new memories, {reused} were already stored", TURNS.len()),
         }))
     }
 
@@ -173,7 +173,7 @@ impl Demo {
         let kept = json!({
             "title": "The replaced decision stays in the history",
             "text": format!(
-                "{}\nvalid until {}, superseded by {}, by {}",
+                "{}\nvalid until {}, replaced by {}, by {}",
                 one_line(&memory["content"]),
                 one_line(&memory["valid_to"]),
                 one_line(&memory["superseded_by"]),

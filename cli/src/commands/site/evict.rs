@@ -28,14 +28,14 @@ pub(super) fn run(args: &FeedArgs, pattern: String, dry_run: bool) -> Result<()>
         let Some(next) = evicted.next else { break };
         page.after = next;
         if reported.elapsed() >= PROGRESS_EVERY {
-            print_error(&format!("{memories} memories and {turns} turns so far"));
+            print_error(&format!("{memories} memories and {turns} messages so far"));
             reported = Instant::now();
         }
     }
     let result = json!({"memories": memories, "turns": turns, "kept": kept, "dry_run": dry_run});
     args.peer.common.output.show(&result, || {
         let (verb, peer) = (if dry_run { "Would remove" } else { "Removed" }, &args.peer.peer);
-        let mut text = format!("{verb} {memories} memories and {turns} turns of {peer} from this site. Other sites keep theirs.\n");
+        let mut text = format!("{verb} {memories} memories and {turns} messages of {peer} from this site. Other sites keep theirs.\n");
         if kept > 0 {
             text += &format!("This site keeps {kept} of its memories, which were also stored or edited elsewhere. Delete or erase those by hand.\n");
         }

@@ -33,19 +33,19 @@ pub(crate) struct InviteArgs {
     /// How long the invitation is valid: one day by default, at most seven.
     #[arg(long, value_name = "SECONDS")]
     ttl: Option<u64>,
-    /// Share the team's listed projects and its lines in .all, in both directions. Accepting lists them at the other site.
+    /// Share the team's listed projects and its memories in .all, in both directions. Accepting lists them at the other site.
     #[arg(long, group = "terms")]
     team: bool,
     /// Share NAME, PREFIX/*, * or .all in both directions. It can be repeated.
     #[arg(long = "share", value_name = "PATTERN", group = "terms")]
     patterns: Vec<String>,
-    /// Include verbatim conversation turns.
+    /// Include the messages of conversations.
     #[arg(long, requires = "terms")]
     turns: bool,
     /// Include what third sites wrote, for hub and spoke.
     #[arg(long, requires = "terms")]
     transit: bool,
-    /// Keep the names of this site's authors here.
+    /// Keep the names of this site's writers here.
     #[arg(long, requires = "terms")]
     no_names: bool,
 }
@@ -60,7 +60,7 @@ pub(crate) struct AcceptArgs {
     /// Show its terms, and change nothing.
     #[arg(long)]
     dry_run: bool,
-    /// Under those terms, keep the names of this site's authors here.
+    /// Under those terms, keep the names of this site's writers here.
     #[arg(long)]
     no_names: bool,
     /// Leave the tenant's list of projects as it is.

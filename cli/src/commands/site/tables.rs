@@ -194,7 +194,7 @@ fn rules(rules: &[Rule]) -> String {
             .collect()
     };
     table(
-        &["PATTERN", "SEND", "RECEIVE", "TURNS", "TRANSIT"],
+        &["PATTERN", "SEND", "RECEIVE", "MESSAGES", "TRANSIT"],
         &rules.iter().map(row).collect::<Vec<_>>(),
     )
 }
@@ -215,7 +215,7 @@ pub(super) fn shared(shared: Shared) -> String {
     } else {
         format!(
             "Stored data that may leave:\n{}",
-            table(&["NAMESPACE", "PROJECT", "MEMORIES", "LINKS", "TURNS"], &rows)
+            table(&["NAMESPACE", "PROJECT", "MEMORIES", "LINKS", "MESSAGES"], &rows)
         )
     };
     let sent = shared.deletions;

@@ -47,7 +47,7 @@ pub struct Connect {
     /// Configure the stdio bridge, `waggle mcp`, which reads the key from a file. For clients without HTTP support.
     #[arg(long)]
     bridge: bool,
-    /// Let hooks send nothing from folders that are not among your organisation's listed repositories. Default: as before.
+    /// Let hooks send nothing from folders that are not among the tenant's listed projects. Default: as before.
     #[arg(long, value_name = "true|false", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     only_listed: Option<bool>,
     /// Save a header that an access proxy wants, as 'NAME: VALUE', or as @FILE with one on each line. 'NAME:' removes it.

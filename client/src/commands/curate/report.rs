@@ -139,7 +139,7 @@ impl Report {
         let rows: Vec<Vec<String>> = self.operations.iter().map(row).collect();
         let mut text = String::new();
         if !rows.is_empty() {
-            text = table(&["PROJECT", "SESSION", "OPERATION", "DETAILS"], &rows);
+            text = table(&["PROJECT", "CONVERSATION", "OPERATION", "DETAILS"], &rows);
         }
         let _ = writeln!(
             text,
@@ -156,7 +156,7 @@ impl Report {
         if self.notes_confirmed + self.notes_demoted > 0 {
             let _ = writeln!(
                 text,
-                "{} notes confirmed, {} demoted.",
+                "{} memories confirmed, {} demoted.",
                 self.notes_confirmed, self.notes_demoted
             );
         }

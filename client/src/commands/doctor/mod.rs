@@ -190,7 +190,7 @@ fn curator(spool: &Spool) -> Vec<Check> {
     let refusals = (!status.refusals.is_empty()).then(|| {
         Check::warn(
             "curator_notes",
-            format!("notes were refused this week: {}", status.refusals.join("; ")),
+            format!("memories were refused this week: {}", status.refusals.join("; ")),
             "if the page lacks a rule, state it in your own words, or store it with `waggle memory add --kind rule`",
         )
     });

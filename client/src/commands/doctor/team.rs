@@ -23,7 +23,7 @@ pub(super) fn checks(client: &ClientArgs) -> Vec<Check> {
     let notes = page["notes"].as_array().filter(|notes| !notes.is_empty()).map(|notes| {
         let more = if page["next"].is_null() { "" } else { " or more" };
         let detail = format!(
-            "{}{more} notes of an earlier release have no project, so every end user can read them",
+            "{}{more} memories of an earlier release have no project, so every end user can read them",
             notes.len()
         );
         Check::warn("end_users", detail, "review them with `waggle audience list`")

@@ -16,20 +16,12 @@ const SHOWN_MAX: usize = 1_000;
 const FILES_SHOWN_MAX: usize = 50;
 const COUNTS: [&str; 5] = ["memories", "evidence", "turns", "links", "sessions"];
 
-pub(super) fn own(
-    client: &Client,
-    session: &str,
-    project: Option<&str>,
-    dry_run: bool,
-    output: OutputArgs,
-) -> Result<()> {
+pub(super) const OWN_PATH: &str = "/api/me/erasures";
+
+pub(super) fn own(client: &Client, body: Value, output: OutputArgs) -> Result<()> {
+    let dry_run = body["dry_run"] == true;
     let mut report = json!({"own_only": true});
-    scan(
-        client,
-        "/api/me/erasures",
-        json!({"session_id": session, "project": project, "dry_run": dry_run}),
-        &mut report,
-    )?;
+    scan(client, OWN_PATH, body, &mut report)?;
     output.show(&report, || {
         let verdict = if dry_run {
             "Dry run: nothing was erased."
@@ -79,7 +71,7 @@ pub(super) fn scan(client: &Client, path: &str, mut body: Value, report: &mut Va
             return Ok(());
         }
         eprintln!(
-            "scanning: {} memories and {} turns so far",
+            "scanning: {} memories and {} messages so far",
             report["memories"], report["turns"]
         );
         body["after"] = page["next"].take();
@@ -156,7 +148,7 @@ pub(super) fn add_lists(report: &mut Value, page: &Value) {
 
 /// The counts of a scan, and the memories that it takes from others.
 pub(super) fn findings(report: &Value) -> String {
-    let head = ["MEMORIES", "EVIDENCE", "TURNS", "LINKS", "SESSIONS"];
+    let head = ["MEMORIES", "EVIDENCE", "MESSAGES", "LINKS", "CONVERSATIONS"];
     let mut text = table(&head, &[COUNTS.map(|name| cell(&report[name])).to_vec()]);
     if report["nothing_matched"] == true {
         text += match report["author"].as_str() {
@@ -209,7 +201,7 @@ fn listed(ids: &[Value]) -> String {
     let mut text: String = ids
         .iter()
         .take(SHOWN_MAX)
-        .map(|id| format!("  {}\n", cell(id)))
+        .map(|id| format!("  {}\n", crate::output::short_id(&cell(id))))
         .collect();
     if ids.len() > SHOWN_MAX {
         text += &format!("  and {} more, which --json lists\n", ids.len() - SHOWN_MAX);

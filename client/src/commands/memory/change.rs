@@ -5,9 +5,12 @@ use serde_json::json;
 use waggle_domain::state::curation::{DEMOTED, PINNED};
 
 use super::label_of;
-use super::summary::short_id;
+use waggle_config::limits::CONTENT_BYTES_MAX;
+
 use crate::client::{ClientArgs, percent};
+use crate::input::text_or_stdin;
 use crate::output::{Detail, OutputArgs, cell, decode, print_error};
+use crate::output::{print_warnings, short_id};
 use crate::responses::{Memory, Recall};
 
 #[derive(clap::Args)]
@@ -15,7 +18,7 @@ use crate::responses::{Memory, Recall};
 pub struct Edit {
     /// The memory ID, as printed by `search` and `list`.
     id: String,
-    /// The new text.
+    /// The new text; - reads standard input.
     #[arg(group = "change")]
     content: Option<String>,
     /// The new title. One that was made from the old text follows the new text.
@@ -27,7 +30,10 @@ pub struct Edit {
     /// When it stops being true: a date, a time, or `now` to retire it.
     #[arg(long, group = "change")]
     valid_to: Option<String>,
-    /// Move it to this project, with the notes that it replaced. It gets a new ID.
+    /// Retire it now. It stays in the history.
+    #[arg(long, group = "change", conflicts_with_all = ["valid_to", "move_to"])]
+    retire: bool,
+    /// Move it to this project, with the memories that it replaced. It gets a new ID.
     #[arg(long, value_name = "PROJECT", group = "change", conflicts_with_all = ["content", "label", "tags", "valid_to"])]
     move_to: Option<String>,
     #[command(flatten)]
@@ -52,19 +58,26 @@ pub struct Delete {
 
 pub(crate) fn edit(args: &Edit) -> Result<()> {
     let client = args.client.public()?;
+    let output = args.output.with(args.detail);
     if let Some(project) = &args.move_to {
         let path = format!("/api/graph/nodes/{}/scope", percent(args.id.trim_start_matches('#')));
         let moved = client.post(&path, &json!({"project": project}))?;
         let [id, readers, note] = ["id", "readers", "scope_note"].map(|field| cell(&moved[field]));
-        return args.output.show(&moved, || {
-            if args.detail.is_summary() {
-                return format!("Moved it, and it is now #{}: {note}.\n{readers}.\n", short_id(&id));
-            }
-            format!("It is now {id}: {note}.\n{readers}.\n")
+        return output.show(&moved, || {
+            format!("Moved it, and it is now {}: {note}.\n{readers}.\n", short_id(&id))
         });
     }
-    let mut arguments =
-        json!({"node_id": args.id, "content": args.content, "label": args.label, "valid_to": args.valid_to});
+    let content = args
+        .content
+        .as_deref()
+        .map(|given| text_or_stdin(given, CONTENT_BYTES_MAX))
+        .transpose()?;
+    let valid_to = if args.retire {
+        Some("now")
+    } else {
+        args.valid_to.as_deref()
+    };
+    let mut arguments = json!({"node_id": args.id, "content": content, "label": args.label, "valid_to": valid_to});
     let mut old = Memory::default();
     if !args.tags.is_empty() || (args.content.is_some() && args.label.is_none()) {
         let asked = json!({"node_id": args.id, "max_depth": 0, "include_invalidated": true});
@@ -77,45 +90,44 @@ pub(crate) fn edit(args: &Edit) -> Result<()> {
         arguments["tags"] = json!(args.tags.iter().chain(placement).collect::<Vec<_>>());
     }
     // Otherwise the old wording would still be found, and shown, through the label.
-    if let (Some(content), None) = (&args.content, &args.label)
+    if let (Some(content), None) = (&content, &args.label)
         && old.content.trim_start().starts_with(old.label.trim_end_matches('…'))
     {
         arguments["label"] = json!(label_of(content));
     }
-    let (data, _) = client.tool("update_node", &arguments)?;
+    let (data, _) = client
+        .tool("update_node", &arguments)
+        .map_err(super::in_command_words)?;
     let memory: Memory = decode(&data)?;
-    for warning in &memory.warnings {
-        print_error(&format!("warning: {warning}"));
+    print_warnings(&data);
+    if let Some(text) = data["overwritten"]["content"].as_str() {
+        print_error(&format!("note: this overwrites a colleague's edit: {text}"));
     }
     if !memory.readers.is_empty() {
         print_error(&format!("note: {}", memory.readers));
     }
-    args.output.show(&data, || {
-        if args.detail.is_summary() {
-            return format!(
-                "Changed #{}. It is {}, in version {}.\n",
-                short_id(&memory.id),
-                memory.state,
-                memory.version
-            );
-        }
-        format!("updated {} to version {}\n", memory.id, memory.version)
+    let (id, state) = (short_id(&memory.id), super::summary::state(&memory));
+    output.show(&data, || {
+        format!("Changed {id}. It is {state}, in version {}.\n", memory.version)
     })
 }
 
 pub(super) fn delete(args: &Delete) -> Result<()> {
-    let (data, _) = args
-        .client
-        .public()?
-        .tool("delete_node", &json!({"node_id": args.id}))?;
-    let memory: Memory = decode(&data)?;
-    args.output.show(&data, || {
-        if args.detail.is_summary() {
-            return format!(
-                "Deleted #{}. `waggle trash list` shows what can be restored.\n",
-                short_id(&memory.id)
-            );
+    let client = args.client.public()?;
+    let (data, full_id) = match client.tool("delete_node", &json!({"node_id": args.id})) {
+        Ok((data, _)) => (data.clone(), cell(&data["id"])),
+        Err(error) if super::is_not_found(&error) => {
+            let id = cell(&super::message(&client, &args.id).ok_or(error)?["transcript_id"]);
+            (client.delete(&format!("/api/transcripts/{id}"))?, id)
         }
-        format!("deleted {}\n", memory.id)
+        Err(error) => return Err(error),
+    };
+    let id = short_id(&full_id);
+    args.output.with(args.detail).show(&data, || {
+        if crate::commands::trash::has(&client, &full_id) {
+            format!("Deleted {id}. `waggle trash restore {id}` brings it back.\n")
+        } else {
+            format!("Deleted {id}.\n")
+        }
     })
 }

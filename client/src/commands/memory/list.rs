@@ -3,9 +3,9 @@
 use anyhow::Result;
 use serde_json::{Map, Value, json};
 
-use super::{Scope, one_line, summary};
+use super::{Scope, summary};
 use crate::client::{ClientArgs, percent};
-use crate::output::{Detail, OutputArgs, decode, print_error, table};
+use crate::output::{Detail, OutputArgs, decode, print_error};
 use crate::responses::{Memory, MemoryList};
 
 /// The gateway's largest page.
@@ -16,7 +16,7 @@ pub struct Args {
     /// Only memories of this kind.
     #[arg(long, value_parser = super::kind_words())]
     kind: Option<String>,
-    /// Include closed and scheduled memories.
+    /// Include retired, replaced and scheduled memories.
     #[arg(long)]
     all: bool,
     /// Maximum number of memories.
@@ -48,22 +48,22 @@ pub(super) fn run(args: &Args) -> Result<()> {
         for warning in page.warnings.iter().filter(|_| nodes.is_empty()) {
             print_error(&format!("warning: {warning}"));
         }
-        nodes.extend(page.nodes);
+        nodes.extend(page.nodes.into_iter().map(summary::with_kind));
         if page.next_cursor.is_none() || nodes.len() >= args.limit as usize {
             break page.next_cursor.is_some();
         }
         query.insert("cursor".into(), json!(page.next_cursor));
     };
     let memories: Vec<Memory> = nodes.iter().map(decode).collect::<Result<_>>()?;
-    args.output.show(&json!({"nodes": nodes, "truncated": truncated}), || {
-        if !args.detail.is_summary() {
-            records(&memories)
-        } else if memories.is_empty() {
-            "There is no such memory that you can read.\n".to_owned()
-        } else {
-            summary::hits(&memories)
-        }
-    })?;
+    args.output
+        .with(args.detail)
+        .show(&json!({"nodes": nodes, "truncated": truncated}), || {
+            if memories.is_empty() {
+                "There is no such memory that you can read.\n".to_owned()
+            } else {
+                summary::hits(&memories, &client.me().unwrap_or_default())
+            }
+        })?;
     if truncated {
         print_error(&format!(
             "stopped after {} memories; raise --limit to see more",
@@ -71,19 +71,4 @@ pub(super) fn run(args: &Args) -> Result<()> {
         ));
     }
     Ok(())
-}
-
-fn records(memories: &[Memory]) -> String {
-    let mut rows = Vec::new();
-    for memory in memories.iter().cloned() {
-        let day = memory.updated_at.chars().take(10).collect();
-        rows.push(vec![
-            memory.node_type,
-            memory.state,
-            day,
-            one_line(&memory.content),
-            memory.id,
-        ]);
-    }
-    table(&["KIND", "STATE", "UPDATED", "MEMORY", "ID"], &rows)
 }

@@ -9,12 +9,13 @@ use waggle_formats::backup::{Options, Reader};
 use waggle_language::recheck::{Finding, Recheck};
 
 use crate::client::{Client, ClientArgs};
+use crate::output::short_id;
 use crate::output::{OutputArgs, cell, decode};
 use crate::responses::Memory;
 
 #[derive(clap::Args)]
 pub struct Args {
-    /// Reopen the closed memories, and restore the merged statements as memories of their own.
+    /// Bring back the retired memories, and restore the merged statements as memories of their own.
     #[arg(long)]
     undo: bool,
     /// Check only this project.
@@ -62,8 +63,11 @@ pub(super) fn run(args: &Args) -> Result<()> {
 }
 
 fn find(client: &Client) -> Result<Vec<Finding>> {
-    // Redaction would change the texts that are compared. The file has no name and is gone on exit.
-    let query = [("format", "json".to_owned()), ("secrets", "include".to_owned())];
+    // Redaction changes the texts that are compared, but only a key that may write gets them without it.
+    let may_write = client.me()?.scopes.iter().any(|scope| scope == "graph:write");
+    let secrets = if may_write { "include" } else { "redact" };
+    let query = [("format", "json".to_owned()), ("secrets", secrets.to_owned())];
+    // The file has no name and is gone on exit.
     let mut file = tempfile::tempfile().context("create a temporary file")?;
     client.download("/api/graph/export", &query, &mut file)?;
     file.rewind()?;
@@ -93,11 +97,15 @@ fn undo(client: &Client, finding: &Finding) -> Result<String> {
 fn describe(entries: &[Value], undone: usize) -> String {
     let mut lines = Vec::new();
     for entry in entries {
-        lines.push(format!("{} {}", cell(&entry["kind"]), cell(&entry["node_id"])));
+        lines.push(format!(
+            "{} {}",
+            cell(&entry["kind"]),
+            short_id(&cell(&entry["node_id"]))
+        ));
         let cause = if entry["kind"] == "merge" {
             "merged in"
         } else {
-            "closed by"
+            "retired by"
         };
         for (title, field) in [
             ("project", "project"),
@@ -107,6 +115,7 @@ fn describe(entries: &[Value], undone: usize) -> String {
             ("failed", "error"),
         ] {
             if let Some(text) = entry[field].as_str().filter(|text| !text.is_empty()) {
+                let text = if field == "restored_id" { &short_id(text) } else { text };
                 // Debug formatting escapes control characters.
                 lines.push(format!("  {title:<9}  {text:?}"));
             }

@@ -1,23 +1,36 @@
-//! What `waggle memory` tells a person at a terminal.
+//! What `waggle memory` prints without `--json`.
 
 use anyhow::Result;
 use serde_json::Value;
-use waggle_domain::base::handle::Handle;
-use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::owner::person_of;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::graph::attributes::{Category, MemoryAttributes};
 
-use super::one_line;
 use crate::client::Client;
 use crate::output::{cell, decode, table};
+use crate::output::{short_id, text_cell};
+use crate::responses::Me;
 use crate::responses::Memory;
 
-/// Without its `#`, which a shell would take for the start of a comment.
-pub(crate) fn short_id(id: &str) -> String {
-    match id.parse::<MemoryId>() {
-        Ok(id) => Handle::of(&id.bytes()).to_string().replace('#', ""),
-        Err(_) => id.to_owned(),
+/// Of a memory's text in a list at a terminal; `waggle memory show` has all of it.
+const CELL_CHARS_MAX: usize = 100;
+
+pub(super) fn one_line(text: &str) -> String {
+    text_cell(text, CELL_CHARS_MAX)
+}
+
+/// Adds the field `kind`, which tells a rule from the concept that it is stored as.
+pub(super) fn with_kind(mut record: Value) -> Value {
+    let memory: Memory = decode(&record).unwrap_or_default();
+    record["kind"] = kind(&memory).into();
+    record
+}
+
+pub(super) fn state(memory: &Memory) -> &str {
+    match memory.state.as_str() {
+        "closed" if memory.superseded_by.is_empty() => "retired",
+        "closed" => "replaced",
+        state => state,
     }
 }
 
@@ -34,7 +47,7 @@ fn kind(memory: &Memory) -> &str {
     } else if attributes.is(Category::Trap) {
         Category::Trap.tag()
     } else if memory.node_type == "turn" {
-        "conversation"
+        "message"
     } else {
         &memory.node_type
     }
@@ -78,7 +91,7 @@ pub(super) fn access(client: &Client, project: &str) -> String {
 /// One line, then what the memory replaced and what it may replace.
 pub(super) fn stored(memory: &Memory, access: &str) -> String {
     let verb = if memory.created { "Stored" } else { "Already stored as" };
-    let mut text = format!("{verb} #{} in {}.", short_id(&memory.id), project(memory));
+    let mut text = format!("{verb} {} in {}.", short_id(&memory.id), project(memory));
     let readers = match (memory.audience.as_str(), access) {
         ("author", _) => "Only you can read it",
         ("repository", "restricted") => "Only its members can read it",
@@ -90,28 +103,22 @@ pub(super) fn stored(memory: &Memory, access: &str) -> String {
     }
     text.push('\n');
     for conflict in memory.conflicts.iter().filter(|conflict| conflict.state == "open") {
-        text += &format!("It conflicts with #{}.\n", short_id(&conflict.with));
+        text += &format!("It conflicts with {}.\n", short_id(&conflict.with));
     }
-    for warning in &memory.warnings {
-        text += &format!("warning: {warning}\n");
-    }
-    for id in &memory.superseded {
-        text += &format!(
-            "It replaces #{}. `waggle page restore {id}` brings that back.\n",
-            short_id(id)
-        );
+    for id in memory.superseded.iter().map(|id| short_id(id)) {
+        text += &format!("It replaces {id}. `waggle page restore {id}` brings that back.\n");
     }
     let mut rows = Vec::new();
     for line in &memory.nearest {
         let state = match line.project.as_str() {
-            _ if line.retired => "retired",
-            "" => "current",
-            _ => "current, with --project .all",
+            _ if line.retired => "retired".to_owned(),
+            "" => "current".to_owned(),
+            project => format!("current, with --project {project}"),
         };
         rows.push(vec![
             short_id(&line.id),
             line.age.clone(),
-            state.to_owned(),
+            state,
             one_line(&line.content),
         ]);
     }
@@ -122,12 +129,22 @@ pub(super) fn stored(memory: &Memory, access: &str) -> String {
     text
 }
 
-pub(super) fn hits(memories: &[Memory]) -> String {
+pub(super) fn message(entry: &Value) -> String {
+    let [id, role, time, conversation, text] =
+        ["transcript_id", "role", "observed_at", "session", "content"].map(|field| cell(&entry[field]));
+    let (id, day) = (short_id(&id), day(&time));
+    format!("{id} is a message of the {role} on {day}, in the conversation {conversation}:\n{text}\n")
+}
+
+pub(super) fn hits(memories: &[Memory], me: &Me) -> String {
     let mut rows = Vec::new();
     for memory in memories {
         let mut text = one_line(&memory.content);
         if !matches!(memory.state.as_str(), "" | "current") {
-            text = format!("[{}] {text}", memory.state);
+            text = format!("[{}] {text}", state(memory));
+        }
+        if me.restricts(&memory.project) {
+            text = format!("[members only] {text}");
         }
         rows.push(vec![
             short_id(&memory.id),
@@ -150,15 +167,15 @@ pub(super) fn history(pages: &[Value], whole: &Value) -> Result<String> {
     let memory: Memory = decode(node)?;
     let id = short_id(&memory.id);
     if memory.deleted {
-        return Ok(format!("#{id} is deleted.\n"));
+        return Ok(format!("{id} is deleted.\n"));
     }
     let mut text = format!(
-        "#{id}: {} in {}, by {}, {}. It is {}.\n\n{}\n\n",
+        "{id}: {} in {}, by {}, {}. It is {}.\n\n{}\n\n",
         kind(&memory),
         project(&memory),
         writer(&memory),
         day(&memory.updated_at),
-        memory.state,
+        state(&memory),
         memory.content
     );
     let mut shown = vec![memory.content.clone()];
@@ -200,9 +217,9 @@ pub(super) fn history(pages: &[Value], whole: &Value) -> Result<String> {
         }
     }
     if !memory.superseded_by.is_empty() {
-        text += &format!("Replaced by: #{}\n", short_id(&memory.superseded_by));
+        text += &format!("Replaced by: {}\n", short_id(&memory.superseded_by));
     }
-    Ok(format!("{text}Full ID: {}\n", memory.id))
+    Ok(text)
 }
 
 #[cfg(test)]
@@ -217,13 +234,13 @@ mod tests {
         let mut response = json!({"id": "a", "project": "hr", "audience": "repository", "readers": "It is shared"});
         assert_eq!(
             stored(&decode(&response).unwrap(), ""),
-            "Already stored as #a in hr. It is shared.\n"
+            "Already stored as a in hr. It is shared.\n"
         );
         response["created"] = json!(true);
         response["conflicts"] = conflicts;
         assert_eq!(
             stored(&decode(&response).unwrap(), "restricted"),
-            "Stored #a in hr. Only its members can read it.\nIt conflicts with #b.\n"
+            "Stored a in hr. Only its members can read it.\nIt conflicts with b.\n"
         );
     }
 }

@@ -25,7 +25,7 @@ pub struct Hide {
 pub struct Trap {
     #[command(flatten)]
     failure: Hide,
-    /// What goes wrong, and what to do instead.
+    /// What goes wrong, and what to do instead; - reads standard input.
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
     text: String,
 }
@@ -40,7 +40,8 @@ pub(super) fn hide(args: &Hide) -> Result<()> {
 }
 
 pub(super) fn trap(args: &Trap) -> Result<()> {
-    let trap = json!({"label": label_of(&args.text), "content": args.text, "node_type": TRAP});
+    let text = crate::input::text_or_stdin(&args.text, waggle_config::limits::CONTENT_BYTES_MAX)?;
+    let trap = json!({"label": label_of(&text), "content": text, "node_type": TRAP});
     store(&args.failure, trap, |id| format!("stored the trap {id} in its place\n"))
 }
 
@@ -65,7 +66,7 @@ fn store(args: &Hide, mut memory: Value, message: impl Fn(&str) -> String) -> Re
         .collect();
     let stored = args.source.client.public()?.post("/api/graph/nodes", &memory)?;
     let Memory { id, .. } = decode(&stored)?;
-    args.output.show(&stored, || message(&id))
+    args.output.show(&stored, || message(&crate::output::short_id(&id)))
 }
 
 pub(super) fn describe(page: &AgentContext) -> String {
@@ -95,9 +96,14 @@ pub(super) fn describe(page: &AgentContext) -> String {
     }
     if !page.hidden_failures.is_empty() {
         let row = |one: &RecurringFailure| {
-            [&one.id, &one.hidden_by, &one.command, &one.error]
-                .map(String::clone)
-                .to_vec()
+            [
+                &one.id,
+                &crate::output::short_id(&one.hidden_by),
+                &one.command,
+                &one.error,
+            ]
+            .map(String::clone)
+            .to_vec()
         };
         let head = ["HIDDEN FAILURE", "BY THE MEMORY", "COMMAND", "TOOL OUTPUT"];
         text += &format!(

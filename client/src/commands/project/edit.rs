@@ -1,7 +1,5 @@
 //! Sends changes of projects as one request, and asks before anything opens or joins.
 
-use std::io::IsTerminal as _;
-
 use anyhow::Result;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -75,7 +73,7 @@ impl Changed {
             text += &format!("It {verb} to {}.\n", self.sites.join(", "));
         }
         for warning in &self.warnings {
-            text += &format!("Note: {warning}.\n");
+            print_error(&format!("note: {warning}"));
         }
         text
     }
@@ -88,16 +86,15 @@ impl Changed {
                 opens = true;
                 let name = project.shown();
                 print_error(&format!(
-                    "Everybody could then read the whole history of {name:?} (memories: {memories}, turns of conversations: {turns})."
+                    "Everybody could then read the whole history of {name:?} (memories: {memories}, messages: {turns})."
                 ));
             }
         }
         if opens && !self.sites.is_empty() {
             print_error(&format!("It would also cross to {}.", self.sites.join(", ")));
         }
-        // A script joins two names without a question, because nobody gains access by it.
-        let asks_to_join = !self.joined.is_empty() && std::io::stdin().is_terminal();
-        for name in self.joined.iter().filter(|_| asks_to_join) {
+        let asks_to_join = !self.joined.is_empty();
+        for name in &self.joined {
             print_error(&format!("{name:?} is in use, so the two projects would become one."));
         }
         if (opens || asks_to_join) && !agrees("Go on? [y/N] ") {

@@ -1,7 +1,5 @@
 //! Changes the list of the projects that a tenant shares, with their descriptions and other names.
 
-use std::io::IsTerminal as _;
-
 use anyhow::Result;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -124,20 +122,19 @@ impl Describe {
 pub(super) fn change_and_show(common: &Common, change: &Change<'_>) -> Result<()> {
     let (client, tenant) = common.connect()?;
     let (response, text) = change_list(&client, tenant, change)?;
-    common.output.show(&response, || match change {
-        Change::Rename(Rename { old, new, detail, .. }) if detail.is_summary() => {
+    let detail = match change {
+        Change::Rename(Rename { detail, .. }) | Change::Describe(Describe { detail, .. }) => *detail,
+        _ => Detail::default(),
+    };
+    common.output.with(detail).show(&response, || match change {
+        Change::Rename(Rename { old, new, .. }) => {
             format!("Renamed {old:?} to {new:?}. Both names work.\n")
         }
         Change::Finish(names) => format!(
             "Finished {}. Searches still find what is stored, and `waggle project add` resumes a project.\n",
             names.join(", ")
         ),
-        Change::Describe(Describe {
-            name,
-            description,
-            detail,
-            ..
-        }) if detail.is_summary() => {
+        Change::Describe(Describe { name, description, .. }) => {
             let verb = if description.trim().is_empty() {
                 "Removed"
             } else {
@@ -145,7 +142,7 @@ pub(super) fn change_and_show(common: &Common, change: &Change<'_>) -> Result<()
             };
             format!("{verb} the description of {name:?}.\n")
         }
-        Change::Remove(_) if std::io::stdout().is_terminal() => {
+        Change::Remove(_) => {
             format!("What is stored stays, and so do its readers.\n\n{text}")
         }
         _ => text,

@@ -1,7 +1,5 @@
 //! Shows projects and their members.
 
-use std::io::IsTerminal as _;
-
 use anyhow::Result;
 use serde::Deserialize;
 use waggle_domain::base::scope::name_key;
@@ -121,12 +119,7 @@ pub(super) fn to_table(projects: &[Project]) -> String {
             (false, true) => "",
             (false, false) => " (not listed)",
         };
-        // A script passes the first column to rules, which go by the stored name.
-        let first = if std::io::stdout().is_terminal() {
-            project.shown()
-        } else {
-            &project.name
-        };
+        let first = project.shown();
         rows.push(vec![
             format!("{first}{state}"),
             project.readers().to_owned(),
@@ -152,9 +145,6 @@ pub(super) fn show_for(common: &Common, person: &str) -> Result<()> {
         rows.push(row![project.shown(), right, project.readers()]);
     }
     common.output.show(&response, || {
-        format!(
-            "{}{ELSEWHERE}A key's own rules can narrow this.\n",
-            table(&["PROJECT", "THEY CAN", "ACCESS"], &rows)
-        )
+        format!("{}{ELSEWHERE}", table(&["PROJECT", "THEY CAN", "ACCESS"], &rows))
     })
 }

@@ -66,16 +66,19 @@ pub(super) fn import(
     let is_named = request.source.is_named();
     let sources = Sources::new(client, &request.source);
     sources.check_access()?;
-    let chosen = Chosen::of(request, progress);
+    let mut stored = Pages::default();
+    if request.path.is_dir() {
+        stored = sources.pages(true)?;
+    }
+    let chosen = Chosen::of(request, &stored, progress);
     let mut chosen = chosen.with_context(|| format!("read {}", request.path.display()))?;
     let mut tally = Tally::new(request.dry_run);
 
     let mut missing = Missing::default();
-    let mut stored = Pages::default();
     if is_named {
-        stored = paths::assign(request, &mut chosen, &sources)?;
+        paths::assign(request, &mut chosen, &sources, &mut stored)?;
     }
-    if is_named && chosen.is_folder {
+    if chosen.is_folder {
         missing = Missing::of(&chosen, &stored, &request.source);
     }
     let mut sender = Sender {
@@ -118,7 +121,7 @@ pub(super) fn import(
         };
         tally.pending_vectors = wait_for_vectors(list, progress)?;
     }
-    if is_named && chosen.is_folder && !request.dry_run {
+    if chosen.is_folder && !request.dry_run {
         tally.unnamed_pages = sources.pages(true)?.unnamed_pages;
     }
     let mut report = tally.into_report(&request.source, &missing.paths);
@@ -314,7 +317,7 @@ fn wait_for_vectors(list: impl Fn() -> Result<Pages>, progress: &Progress) -> Re
             return Ok(pending);
         }
         progress.step(
-            &format!("all pages are stored; {pending} vectors remain, which need not be waited for"),
+            &format!("all pages are stored, so you need not wait for their vectors: {pending} to go"),
             None,
         );
         // Listing a large source would take the time that its vectors need.

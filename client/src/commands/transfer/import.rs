@@ -23,6 +23,7 @@ use crate::commands::handoff;
 #[cfg(feature = "sqlite")]
 use crate::commands::migrate;
 use crate::failure::{self, Failure};
+use crate::input::STDIN;
 use crate::output::{Detail, OutputArgs, decode, print_error, table};
 use crate::project::Project;
 use crate::responses::{ImportConflicts, ImportReport};
@@ -41,7 +42,7 @@ pub struct Import {
     /// A file that `waggle export` or the original Waggle wrote; a Markdown note or vault (folder or ZIP); an export of mem0,
     /// ai-memory, Letta or the MCP memory server; a log of Claude Code, Codex, Gemini CLI, Cursor, Pi, Cline, OpenCode,
     /// Qwen Code, Copilot CLI, Copilot Chat, aider or SpecStory, or a
-    /// folder of them; or conversations of ChatGPT, Claude.ai or a chat API. The format is detected.
+    /// folder of them; or conversations of ChatGPT, Claude.ai or a chat API. The format is detected; - reads an export or a conversation from standard input.
     #[arg(required_unless_present = "find_logs")]
     file: Option<PathBuf>,
     /// Import the logs of the installed coding clients, after a preview.
@@ -56,7 +57,7 @@ pub struct Import {
     /// Make a folder of documents, or one of them, searchable by section.
     #[arg(long, requires = "project", conflicts_with_all = ["find_logs", "tenant_id"])]
     documents: bool,
-    /// Make the project's source of this name match the folder, from any machine. Missing files go to the trash.
+    /// Make the project's source of this name match the folder, from any machine. Missing files go to the trash. Required for a folder.
     #[arg(long, value_name = "NAME", requires = "documents", value_parser = crate::commands::source::source_name)]
     source: Option<String>,
     /// Also read a folder's files of these kinds, separated by commas.
@@ -68,9 +69,12 @@ pub struct Import {
     /// The same for every page that has held text.
     #[arg(long, requires = "documents", conflicts_with = "release")]
     release_all: bool,
-    /// Fail if a page is held, as for a file that cannot be read. The other pages are still imported.
+    /// Fail if a page is held, which is the default. The other pages are still imported.
     #[arg(long, requires = "documents")]
     strict: bool,
+    /// Succeed although a page is held.
+    #[arg(long, requires = "documents", conflicts_with = "strict")]
+    no_strict: bool,
     /// The path in the source at which a single file is stored, whatever page is there.
     #[arg(long, value_name = "PATH", requires = "source")]
     page: Option<String>,
@@ -78,7 +82,7 @@ pub struct Import {
     /// tenant.
     #[arg(long, value_name = "ID")]
     tenant_id: Option<String>,
-    /// The session of a conversation, instead of the file's own.
+    /// The ID of a conversation, instead of the file's own.
     #[arg(long)]
     session_id: Option<String>,
     #[command(flatten)]
@@ -91,11 +95,11 @@ pub struct Import {
 
 pub fn import(args: Import) -> Result<()> {
     let client = args.connect()?;
-    let output = args.output;
-    let detail = args.detail;
+    let output = args.output.with(args.detail);
     let project = args.how.project.clone();
-    let is_strict = args.strict;
+    let is_strict = args.strict || !args.no_strict;
     let mut report = match args.file.clone() {
+        Some(path) if path == Path::new(STDIN) => import_stdin(args, &client)?,
         Some(path) => import_path(&path, args, &client)?,
         None => import_found(&args, &client)?,
     };
@@ -103,14 +107,13 @@ pub fn import(args: Import) -> Result<()> {
     if !io::stdout().is_terminal() {
         super::report::withhold_restricted(&mut report, &client, project.as_deref());
     }
-    output.show(&report, || describe(&report, detail))?;
-    check_complete(&report)?;
+    super::report::show(&report, output)?;
     if is_strict && held > 0 {
         let what = match held {
             1 => "1 page is held, and stays as it was".to_owned(),
             _ => format!("{held} pages are held, and stay as they were"),
         };
-        let next = "check their new text and store it with --release PAGE";
+        let next = "check their new text and store it with --release PAGE; --no-strict lets a job go on meanwhile";
         return Err(Failure::new(failure::PARTIAL, what).next(next).into());
     }
     Ok(())
@@ -163,7 +166,7 @@ pub(crate) fn offer_import(folder: &Folder, client: &Client) -> Result<()> {
         return Ok(());
     }
     let report = folder.import(client, None, false, &Progress::start())?;
-    crate::output::print(&describe(&report, Detail::default()))?;
+    crate::output::print(&describe(&report))?;
     check_complete(&report)?;
     print_error("They can be searched now. To make a project page of them, run `waggle curate` in each repository.");
     Ok(())
@@ -182,6 +185,29 @@ fn agrees_to_import(folder: &Folder, project: Option<&str>, client: &Client) -> 
         io::stdin().read_line(&mut answer)?;
     }
     Ok(matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"))
+}
+
+/// Every reader needs a file in which it can seek. This one is private, and gone afterwards.
+fn import_stdin(args: Import, client: &Client) -> Result<Value> {
+    if args.documents {
+        return usage("a document's file name decides its page and its format, so it cannot come from standard input");
+    }
+    let mut file = tempfile::NamedTempFile::new().context("create a temporary file")?;
+    let mut input = io::Read::take(io::stdin(), UPLOAD_BYTES_MAX as u64 + 1);
+    if io::copy(&mut input, &mut file).context("read standard input")? > UPLOAD_BYTES_MAX as u64 {
+        return usage(&format!("standard input is larger than {} MiB", UPLOAD_BYTES_MAX >> 20));
+    }
+    let path = file.path();
+    import_path(path, args, client).map_err(|error| match Failure::from_error(&error) {
+        failure if failure.next.as_deref() == Some(UNKNOWN_FORMAT) => {
+            let next =
+                "a note is known by its file's name, so import the file, or store one text with `waggle memory add -`";
+            Failure::new(failure::USAGE, "standard input is neither an export nor a conversation")
+                .next(next)
+                .into()
+        }
+        _ => error,
+    })
 }
 
 fn import_path(path: &Path, args: Import, client: &Client) -> Result<Value> {
@@ -281,6 +307,17 @@ fn import_documents(path: &Path, args: &Import, client: &Client) -> Result<Value
             "documents take only --project, --source, --page, --release, --release-all, --strict, --yes and --dry-run",
         );
     }
+    // Without a source, the page of a deleted file would go on answering.
+    if args.source.is_none() && path.is_dir() {
+        let whole = path.canonicalize()?;
+        let name = whole.file_name().unwrap_or_default().to_string_lossy();
+        let next = format!(
+            "add `--source {} --dry-run` and read the preview, because a source also reads Word, HTML and PDF files",
+            crate::connect::hooks::quoted(&name)
+        );
+        let what = "a folder of documents needs --source; nothing was imported";
+        return Err(Failure::new(failure::USAGE, what).next(next).into());
+    }
     let request = documents::Request {
         path,
         source: DocumentSource {
@@ -306,6 +343,7 @@ fn import_documents(path: &Path, args: &Import, client: &Client) -> Result<Value
         send(path, (upload, false), how, client, &progress)
     };
     let mut report = documents::import(&request, client, &progress, send_vault)?;
+    drop(progress);
     let to = Destination {
         project: args.how.project.clone(),
         per_user: false,

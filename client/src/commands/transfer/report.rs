@@ -5,7 +5,8 @@ use serde_json::Value;
 
 use crate::client::Client;
 use crate::failure::{self, Failure};
-use crate::output::{Detail, cell, decode};
+use crate::output::{OutputArgs, print_warnings};
+use crate::output::{cell, decode};
 use crate::responses::{ImportConflicts, ImportReport, Me};
 
 const QUOTED_CHARS_MAX: usize = 120;
@@ -43,12 +44,15 @@ pub fn lines(report: &Value) -> String {
     text + &findings(report)
 }
 
-pub fn describe(report: &Value, detail: Detail) -> String {
-    if detail.is_summary() {
-        super::summary::of(report) + &findings(report)
-    } else {
-        lines(report)
-    }
+/// Prints the report of an import, and fails if that is incomplete.
+pub fn show(report: &Value, output: OutputArgs) -> Result<()> {
+    print_warnings(report);
+    output.show(report, || describe(report))?;
+    check_complete(report)
+}
+
+pub(super) fn describe(report: &Value) -> String {
+    super::summary::of(report) + &findings(report)
 }
 
 /// A line for each file or record that needs a look.
@@ -70,7 +74,12 @@ fn findings(report: &Value) -> String {
             loss.record, loss.id, loss.reason, loss.field
         ));
     }
-    for conflict in conflicts {
+    for mut conflict in conflicts {
+        // The reason is the same for a deleted item and an erased one.
+        if ["erased", "erased_here"].contains(&conflict.reason.as_str()) {
+            conflict.reason = "was deleted or erased here; `import --undelete` brings back a deleted one".to_owned();
+            conflict.field.clear();
+        }
         let words = if report.format == "vault" {
             [
                 conflict.path,
@@ -81,7 +90,7 @@ fn findings(report: &Value) -> String {
         } else {
             [conflict.record, conflict.id, conflict.reason, conflict.fields]
         };
-        text.push_str(&format!("conflict: {}\n", words.join(" ")));
+        text.push_str(&format!("conflict: {}\n", words.join(" ").trim_end()));
     }
     text
 }

@@ -1,4 +1,4 @@
-//! The counts of an import's report, as sentences for a person at a terminal.
+//! The counts of an import's report, as sentences.
 
 use serde_json::Value;
 
@@ -88,11 +88,15 @@ pub(super) fn of(report: &Value) -> String {
         }
         if let Some(value) = plain(value) {
             let words = field.replace("stub_nodes", "placeholders").replace("edges", "links");
-            text += &format!("{}: {value}\n", words.replace("nodes", "memories").replace('_', " "));
+            text += &format!(
+                "{}: {value}\n",
+                words
+                    .replace("nodes", "memories")
+                    .replace("transcripts", "messages")
+                    .replace("sessions", "conversations")
+                    .replace('_', " ")
+            );
         }
-    }
-    for warning in report["warnings"].as_array().into_iter().flatten() {
-        text += &format!("warning: {}\n", cell(warning));
     }
     text
 }
@@ -111,7 +115,7 @@ mod tests {
         });
         assert_eq!(
             of(&report),
-            "The import has ended. Pages read for the source wiki: 3. Sections: 4 new.\nleft out: draft (2)\nwarning: a.md: cut\n"
+            "The import has ended. Pages read for the source wiki: 3. Sections: 4 new.\nleft out: draft (2)\n"
         );
         assert_eq!(
             of(&json!({"dry_run": true})),

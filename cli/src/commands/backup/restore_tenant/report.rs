@@ -140,7 +140,7 @@ impl Report {
         let is_unchanged = COUNTS.iter().filter(is_change).all(|name| fields[*name] == 0);
         text + &match (self.is_dry_run, self.replaces) {
             (true, _) => "This was a dry run; nothing was changed.\n".to_owned(),
-            (_, true) if is_unchanged => "No memory, link or turn was changed.\n".to_owned(),
+            (_, true) if is_unchanged => "No memory, link or message was changed.\n".to_owned(),
             (_, true) => format!("`waggle backup undo-restore --tenant {tenant}` takes this back.\n"),
             _ => format!("Next: `waggle key create --tenant-id {tenant}`, after applying its policy, if it had one.\n"),
         }

@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 use anyhow::{Result, bail, ensure};
 use waggle_formats::foreign::Skipped;
 use waggle_formats::vault::documents::{Syntax, is_converted, is_draft, is_page, without_colours};
-use waggle_formats::vault::{ArchiveError, ArchiveLimits, BASE_PATH, FILE_BYTES_MAX, belongs, document_path, is_note};
+use waggle_formats::vault::{ArchiveError, ArchiveLimits, FILE_BYTES_MAX, belongs, document_path, is_note};
 
 use super::convert::{self, Text};
 use super::{Request, git};
 use crate::commands::transfer::progress::Progress;
-use crate::commands::transfer::{cursor_rules, vault};
+use crate::commands::transfer::vault;
 use crate::project::work_tree;
 
 const NO_DOCUMENT: &str = "is no document; those are Markdown, text, reStructuredText, AsciiDoc, HTML, PDF, .docx, .odt, .pptx, .xlsx, \
@@ -65,6 +65,8 @@ pub(super) struct Chosen {
     is_named: bool,
     /// Those of [`FURTHER_KINDS`] that were asked for.
     kinds: Vec<String>,
+    /// The composed paths of the source's pages. Their files are read whatever their kind, or the pages would go stale.
+    stored: BTreeSet<String>,
     /// The paths that Git ignores. Those of folders end in `/`.
     ignored: BTreeSet<String>,
     /// Why Git could not say that.
@@ -73,13 +75,22 @@ pub(super) struct Chosen {
 }
 
 impl Chosen {
-    pub(super) fn of(request: &Request<'_>, progress: &Progress) -> Result<Self> {
+    pub(super) fn of(
+        request: &Request<'_>,
+        stored: &crate::commands::source::Pages,
+        progress: &Progress,
+    ) -> Result<Self> {
         let path = request.path;
         let whole = path.canonicalize()?;
         let mut chosen = Self {
             is_folder: whole.is_dir(),
             is_named: request.source.is_named(),
             kinds: request.kinds.to_vec(),
+            stored: stored
+                .pages
+                .iter()
+                .map(|page| super::paths::composed(&page.path))
+                .collect(),
             ..Self::default()
         };
         let folder = if chosen.is_folder {
@@ -117,11 +128,11 @@ impl Chosen {
         if let Some(error) = self.git_error.take().filter(|_| self.has_ignore_file) {
             bail!("Git cannot tell which files it ignores, so nothing was imported: {error}");
         }
-        if self.pages.is_empty() && self.notes.iter().all(|(path, _)| path == BASE_PATH) {
+        if self.pages.is_empty() {
             let mut report = serde_json::json!({});
             self.skipped.report(&mut report);
             // Its last pages may have become drafts, which must leave the source.
-            if self.is_named && report["left_out"].is_object() {
+            if report["left_out"].is_object() {
                 return Ok(());
             }
             let first = &report["skipped"][0];
@@ -165,10 +176,7 @@ impl Chosen {
                 self.unreadable.push(path);
             }
             let files_max = ArchiveLimits::UPLOAD.files_max;
-            ensure!(
-                self.pages.len() + self.notes.len() <= files_max,
-                "it has more than {files_max} files"
-            );
+            ensure!(self.pages.len() <= files_max, "it has more than {files_max} files");
         }
         Ok(())
     }
@@ -184,7 +192,7 @@ impl Chosen {
         if matches!(belongs(&inner), Ok(false)) || entry.file_name() == ".git" {
             return Ok(());
         }
-        if vault::is_hidden(entry, path, !self.is_named) {
+        if vault::is_hidden(entry, path, false) {
             self.skipped.leave_out("hidden");
             return Ok(());
         }
@@ -195,29 +203,15 @@ impl Chosen {
         if kind.is_dir() {
             return self.add_folder(&entry.path(), &inner, depth + 1);
         }
-        let as_rules = cursor_rules::path_of(path).or_else(|| (path == BASE_PATH).then(|| path.to_owned()));
-        let as_rules = as_rules.filter(|_| !self.is_named);
         // Word keeps such a file beside each one that is open.
         let is_lock = entry.file_name().to_string_lossy().starts_with("~$");
-        ensure!(
-            as_rules.is_some() || (Syntax::of(path).is_some() && !is_lock),
-            refusal(path)
-        );
+        ensure!(Syntax::of(path).is_some() && !is_lock, refusal(path));
         ensure!(kind.is_file(), "is a link or another special file");
-        if let Some(packed) = as_rules {
-            vault::read_packed(&packed, &entry.path())?;
-            self.notes.push((packed, entry.path()));
-            return Ok(());
-        }
-        // A script that imports this folder has never uploaded such files, and must not begin with an upgrade.
-        let is_released = is_note(path) || document_path(path).is_some();
-        ensure!(
-            self.is_named || is_released,
-            "is read only with --source, or when it is imported alone"
-        );
         let kind = convert::extension(path);
         ensure!(
-            !FURTHER_KINDS.contains(&kind.as_str()) || self.kinds.contains(&kind),
+            !FURTHER_KINDS.contains(&kind.as_str())
+                || self.kinds.contains(&kind)
+                || self.stored.contains(&super::paths::composed(path)),
             "is read only with --include {kind}, or when it is imported alone"
         );
         self.add_file(path, &entry.path())

@@ -32,17 +32,23 @@ fn usage(what: String, next: &str) -> anyhow::Error {
         .into()
 }
 
-/// For a source with a name. Returns the stored pages that the import must know, which for a single file need not be all.
-pub(super) fn assign(request: &Request<'_>, chosen: &mut Chosen, sources: &Sources<'_>) -> Result<Pages> {
+/// For a source with a name. For a single file, it fetches those of the `stored` pages that the import must know.
+pub(super) fn assign(
+    request: &Request<'_>,
+    chosen: &mut Chosen,
+    sources: &Sources<'_>,
+    stored: &mut Pages,
+) -> Result<()> {
     if chosen.is_folder && request.page.is_some() {
         return Err(usage("--page is for a single file".to_owned(), "leave it out"));
     }
-    let stored = match chosen.pages.as_mut_slice() {
-        [file] if !chosen.is_folder => place_file(file, request.page, sources)?,
-        _ => sources.pages(true)?,
-    };
-    respell(request, chosen, &stored);
-    Ok(stored)
+    match chosen.pages.as_mut_slice() {
+        _ if chosen.is_folder => {}
+        [file] => *stored = place_file(file, request.page, sources)?,
+        _ => *stored = sources.pages(true)?,
+    }
+    respell(request, chosen, stored);
+    Ok(())
 }
 
 /// The whole source is listed only if the file's page must be looked for by its name.
