@@ -92,7 +92,7 @@ class Applications(unittest.TestCase):
             self.client.for_user(user).record(ADDRESS, "Noted.", session_id=1)
         with mock.patch("waggle_agent.client.PAGE_MAX", 1):
             hashed = self.client.users()[2]
-        self.assertEqual(Client(URL, KEY, project=hashed["project"]).delete_user()["deleted_transcripts"], 2)
+        self.assertEqual(self.client.for_user(hashed["id"]).delete_user()["deleted_transcripts"], 2)
         self.assertEqual(self.ana.erase_user()["turns"], 2)
         self.assertEqual(ids(self.client.users()), ["0"])
         self.assertRaisesRegex(ValueError, "for_user", self.client.delete_user)
@@ -107,10 +107,10 @@ class Applications(unittest.TestCase):
         self.assertEqual([text.strip() for text in self.turns()], ["", "Noted."])
         self.assertNotRegex(self.ana.context(WHERE) + self.ana.context("allergic"), "Quince|peanuts")
 
-    def test_the_list_has_the_messages_that_a_context_quotes_on_request(self):
+    def test_the_list_has_the_messages_that_a_context_quotes(self):
         self.ana.record("I take sertraline every morning.", "Noted.", session_id=1)
-        self.assertEqual(self.ana.list(), [])
-        (entry,) = self.ana.list(with_turns=True)
+        self.assertEqual(self.ana.list(with_turns=False), [])
+        (entry,) = self.ana.list()
         self.assertEqual((entry["content"], entry["source"]), ("I take sertraline every morning.", "turn"))
         self.ana.delete(entry["id"], with_turns=True)
         self.assertNotIn("sertraline", self.ana.context("What do I take?"))

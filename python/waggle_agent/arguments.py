@@ -31,13 +31,17 @@ class Default(enum.Enum):
     NO_USER = enum.auto()
 
 
+class ListedId(str):
+    """A user's ID as `users` lists it, which may be a hash already. The same text from elsewhere is another user's ID."""
+
+
 def project_of(project: str, user_id: Id | Default) -> str:
     """Project names ignore case and allow few characters, so other user IDs are hashed, as `waggle import` does it."""
     if user_id is Default.NO_USER:
         return project
     if not (user_id := id_of(user_id, "user_id")) or not project.strip():
         raise ValueError("user_id must be a non-empty string, an integer or a UUID, and needs a project")
-    if not re.fullmatch(r"[a-z0-9_-]{1,48}", user_id):
+    if not isinstance(user_id, ListedId) and not re.fullmatch(r"[a-z0-9_-]{1,48}", user_id):
         user_id = f"h.{digest(user_id)}"
     _warn_of_shared_namespace(project.strip())
     return f"{project.strip()}/users/{user_id}"

@@ -15,6 +15,7 @@ from .arguments import (
     Default,
     Id,
     Json,
+    ListedId,
     Names,
     Time,
     check_budget,
@@ -126,9 +127,11 @@ class Client:
         filters: Mapping[str, Any] | None = None,
         agent_id: Id | None = None,
         include_expired: bool = False,
-        with_turns: bool = False,
+        with_turns: bool | None = None,
     ) -> builtins.list[Json]:
-        """All memories, newest first. With `with_turns` and no filter, also the messages that `context` can quote."""
+        """All memories, newest first. Without a filter, a user's list also has the messages that `context` can quote."""
+        if with_turns is None:
+            with_turns = bool(self._api.gateway.user)
         tags, kinds = names_of(tags, "tags"), names_of(kinds, "kinds")
         memories, cursor = [], None
         while True:
@@ -285,7 +288,7 @@ class Client:
         while True:
             path = with_query("/api/users", project=self.project, limit=PAGE_MAX, after=after)
             page = self._api.call_route("listing users", path)
-            users += page["users"]
+            users += [user | {"id": ListedId(user["id"])} for user in page["users"]]
             if not (after := page.get("next")):
                 return users
 

@@ -10,6 +10,11 @@ const ISO_TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(:\d\d(?:\.\d+)?)?(Z|[+-]\
 
 /** Project names ignore case and allow few characters, so other user IDs are hashed, as `waggle import` does it. */
 export function userProject(project: string | undefined, userId: unknown): string {
+    // An entry of `users()` may have a hash already. The same text from elsewhere is another user's ID.
+    if (typeof userId === "object" && userId && "id" in userId && "project" in userId) {
+        const listed = `${project?.trim() ?? ""}/users/${String(userId.id)}`;
+        if (String(userId.project).toLowerCase() === listed.toLowerCase()) return listed;
+    }
     const id = idOf(userId, "userId");
     if (!id || !project?.trim())
         throw new TypeError("userId must be a non-empty string or an integer, and needs a project");

@@ -36,7 +36,7 @@ type Recorded = RecordReport & void;
 export interface Options extends Connection {
     project?: string;
     /** Keeps this end user's memories in a namespace of their own. Needs `project`. */
-    userId?: Id;
+    userId?: Id | User;
     agentId?: Id;
 }
 
@@ -61,7 +61,7 @@ export class Client {
     }
 
     /** A client that stores and finds only this user's memories, and also finds those of `PROJECT/users`. */
-    forUser(userId: Id): Client {
+    forUser(userId: Id | User): Client {
         const client = new Client({ ...this.#options, userId });
         client.#deletedTurns = this.#deletedTurns;
         return client;
@@ -87,10 +87,10 @@ export class Client {
         return found.results.map(described);
     }
 
-    /** All memories, newest first. With `withTurns` and no filter, also the messages that `context` can quote. */
-    list(options: ListOptions & { withTurns: boolean }): Promise<(Memory | MemoryHit)[]>;
-    list(options?: ListOptions): Promise<Memory[]>;
-    async list({ withTurns, ...options }: ListOptions & { withTurns?: boolean } = {}): Promise<(Memory | MemoryHit)[]> {
+    /** All memories, newest first. Without a filter, a user's list also has the messages that `context` can quote. */
+    list(options: ListOptions & { withTurns: false }): Promise<Memory[]>;
+    list(options?: ListOptions & { withTurns?: boolean }): Promise<(Memory | MemoryHit)[]>;
+    async list({ withTurns = this.#user !== "", ...options }: ListOptions & { withTurns?: boolean } = {}): Promise<(Memory | MemoryHit)[]> {
         const pages = await allPages((cursor) => this.listPage({ ...options, limit: PAGE_MAX, cursor }));
         const memories = pages.flatMap((page) => page.memories);
         const filters = [...Object.values(filtersOf(options)), namesOf(options.kinds, "kinds"), options.agentId];

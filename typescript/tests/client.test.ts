@@ -39,7 +39,9 @@ await test("times, speakers and the user's header", async (t) => {
 
 await test("users are listed, deleted and erased", async () => {
     const client = project();
-    for (const user of [0, 1n, "ana"]) await client.forUser(user).record(ADDRESS, "Noted.", session);
+    for (const user of [0, 1n, "ana", "Ben"]) await client.forUser(user).record(ADDRESS, "Noted.", session);
+    const hashed = (await client.users()).find((user) => user.id.startsWith("h."));
+    assert.equal((await client.forUser(hashed ?? "").deleteUser()).deleted_transcripts, 2);
     assert.equal((await client.forUser("1").deleteUser()).deleted_transcripts, 2);
     assert.equal((await client.forUser("ana").eraseUser()).turns, 2);
     assert.deepEqual(ids(await client.users()), ["0"]);
@@ -56,11 +58,11 @@ await test("a deleted memory takes its turns along on request", async () => {
     assert.deepEqual(await turns(ana), [" ".repeat(24), "Noted."]);
 });
 
-await test("the list has the messages that a context quotes, on request", async () => {
+await test("the list has the messages that a context quotes", async () => {
     const ana = project().forUser("ana");
     await ana.record("I take sertraline every morning.", "Noted.", session);
-    assert.deepEqual(await ana.list(), []);
-    const [entry, ...others] = await ana.list({ withTurns: true });
+    assert.deepEqual(await ana.list({ withTurns: false }), []);
+    const [entry, ...others] = await ana.list();
     assert.deepEqual([entry?.content, entry?.source, others], ["I take sertraline every morning.", "turn", []]);
     await ana.delete(entry?.id ?? "", { withTurns: true });
     assert.doesNotMatch(await ana.context("What do I take?"), /sertraline/);
