@@ -28,7 +28,7 @@ waggle project add sales
 waggle project add hr --members Ana
 
 # usage: remember PROJECT TEXT    prints the memory's ID
-remember() { waggle memory add "$2" --project "$1" | sed -n 's/^id: //p'; }
+remember() { waggle memory add "$2" --project "$1" | stored_id; }
 salary=$(remember hr "The salary band for engineers ends at 90,000 euros.")
 price=$(remember sales "Pro costs 59 euros a seat.")
 renewal=$(remember sales "Globex renews its contract in March.")

@@ -19,3 +19,6 @@ eventually() {
 prints() {
     [[ $("${@:2}" 2>&1) == *"$1"* ]]
 }
+
+# usage: waggle memory add ... | stored_id
+stored_id() { sed -n 's/^Stored \([0-9a-z]*\) in .*/\1/p'; }

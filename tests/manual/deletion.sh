@@ -30,10 +30,10 @@ id_of() { command waggle person list | awk -v name="$1" '$2 == name { print $1 }
 ben=$(new_key Ben)
 ana=$(new_key Ana --person "$(id_of Ana)")
 env waggle project add shop
-ID=$(WAGGLE_KEY=$ben env waggle memory add "Billing deploys on Fridays" --project shop | sed -n 's/^id: //p')
+ID=$(WAGGLE_KEY=$ben env waggle memory add "Billing deploys on Fridays" --project shop | stored_id)
 export ID
 
-# Commands print a summary to a terminal, and whole records to a pipe. A reader has a terminal, and answers questions with "y".
+# A reader has a terminal, and answers questions with "y".
 waggle() {
     if [ -p /dev/stdout ]; then
         command waggle "$@"

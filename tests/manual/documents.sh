@@ -33,7 +33,7 @@ printf '# Sick leave\n\nTell your manager before ten.\n' > wiki/hr/leave.md
 printf '# Contacts\n\nAt night, call Hana on 555 0142.\n' > wiki/hr/contacts.md
 printf '# Parking\n\nPark behind the warehouse.\n' > wiki/parking.md
 
-# Commands print a summary to a terminal, and whole records to a pipe. A reader has a terminal, and answers questions with "y".
+# A reader has a terminal, and answers questions with "y".
 waggle() {
     if [ -p /dev/stdout ]; then
         command waggle "$@"
@@ -73,7 +73,7 @@ before() {
 # The released page is served and no longer fails the job. A header has two rows, and CSS hides text by an ID.
 afterwards() {
     prints 'duty manager' waggle memory search "call at night" --project handbook
-    WAGGLE_KEY=$ci waggle import --documents --project handbook --source wiki --strict ./wiki
+    WAGGLE_KEY=$ci waggle import --documents --project handbook --source wiki ./wiki
 
     printf 'City,Hotel,\n,Limit,Nights\nParis,180,3\nLima,90,4\n' > limits.csv
     echo '<style>#draft, .menu p { display: none }</style><h1>News</h1><p>The canteen has soup.</p><p id="draft">The canteen closes.</p>' > news.html

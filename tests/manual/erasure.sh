@@ -32,7 +32,7 @@ waggle import --documents --project handbook --source wiki ./wiki
 
 converse Ben monday-call "I will be at the dentist on Friday."
 as Cara memory add "Cara prefers morning calls." --project sales
-ID=$(as Ben memory add "Globex renews in March." --project sales | sed -n 's/^id: //p')
+ID=$(as Ben memory add "Globex renews in March." --project sales | stored_id)
 as Cara memory edit "$ID" "Globex renews in March, says Cara's brother."
 
 before() {

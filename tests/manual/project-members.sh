@@ -20,7 +20,7 @@ env waggle project add sales 'github.com/acme/*'
 git init -q web
 git -C web remote add origin https://github.com/acme/web
 
-# Commands print a summary to a terminal, and whole records to a pipe. A reader has a terminal, and answers questions with "y".
+# A reader has a terminal, and answers questions with "y".
 waggle() {
     if [ -p /dev/stdout ]; then
         command waggle "$@"
@@ -55,7 +55,7 @@ before() {
     cd ~ || return
     case $1 in
         *--move-to*)
-            ID=$(waggle memory add "Ben's review is on Monday." --project sales | sed -n 's/^id: //p')
+            ID=$(waggle memory add "Ben's review is on Monday." --project sales | stored_id)
             export ID
             ;;
         *'project confirm'*) restore ;;

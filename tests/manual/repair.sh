@@ -57,7 +57,7 @@ afterwards() {
 }
 
 for number in $(seq 30); do
-    waggle memory add "Parcel $number has arrived" --url http://127.0.0.1:7701 --key-file team-key | sed -n 's/^id: //p' >> stored
+    waggle memory add "Parcel $number has arrived" --url http://127.0.0.1:7701 --key-file team-key | stored_id >> stored
 done
 printf '[repair]\npaused = true\n' > paused.toml
 operator policy apply paused.toml

@@ -59,6 +59,17 @@ impl Operator {
         ))
     }
 
+    /// Runs an erasure, which may leave memories to review.
+    pub async fn erase(&self, arguments: &str) -> Result<Value> {
+        let (code, report, errors) = self.attempt(&format!("erase {arguments}"), "").await?;
+        let expected = if report["needs_review"] == true { 8 } else { 0 };
+        ensure!(
+            code == Some(expected) && report["complete"] == true,
+            "{arguments}: {code:?} {report} {errors}"
+        );
+        Ok(report)
+    }
+
     pub async fn run(&self, arguments: &str) -> Result<Value> {
         let (code, report, errors) = self.attempt(arguments, "").await?;
         ensure!(code == Some(0), "{arguments}: {code:?} {report} {errors}");

@@ -136,7 +136,7 @@ async fn the_demo_says_who_decided() -> Result<()> {
         .output()?;
     let said = String::from_utf8(output.stdout)?;
     ensure!(output.status.success(), "{said}");
-    ensure!(said.contains("superseded by") && !said.contains("by -"), "{said}");
+    ensure!(said.contains("replaced by") && !said.contains("by -"), "{said}");
     world.stop()
 }
 

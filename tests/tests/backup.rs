@@ -276,7 +276,7 @@ async fn a_restore_brings_back_neither_a_deleted_tenant_nor_erased_tags() -> Res
     }
     let create = "backup create --config old/config/gateway-1.toml --to backups";
     operator.json(create).await?;
-    admin.run("erase --tenant-id dev --session second").await?;
+    admin.erase("--tenant-id dev --session second").await?;
     admin.run("tenant delete doomed --confirm doomed").await?;
     operator.json(&format!("{create} --erasures-only")).await?;
     old.stop()?;
@@ -332,8 +332,8 @@ async fn a_restore_keeps_a_memory_without_its_erased_edit_or_metadata() -> Resul
     call(&owner, "update_node", note("none")).await?;
     admin.run("erase --tenant-id dev --pattern hazelnut").await?;
     admin
-        .run(&format!(
-            "erase --tenant-id dev --author {}",
+        .erase(&format!(
+            "--tenant-id dev --author {}",
             own["author"].as_str().context("the author")?
         ))
         .await?;

@@ -1,5 +1,6 @@
 //! What people meet every week, in a company that lists its projects.
 
+mod doors;
 mod end_users;
 mod lines;
 mod renamed;

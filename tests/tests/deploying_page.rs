@@ -40,10 +40,8 @@ fn the_page_about_deploying_works_as_it_is_written() -> Result<()> {
         "the page has other steps now"
     );
     let said = run(&steps)?;
-    for wanted in [
-        "The billing service deploys on Fridays",
-        "Node 2 was killed and nobody noticed",
-    ] {
+    // The second memory, which has no project, is stored while a node is dead.
+    for wanted in ["The billing service deploys on Fridays", "in all projects"] {
         ensure!(said.contains(wanted), "'{wanted}' is missing: {said}");
     }
     Ok(())

@@ -70,7 +70,8 @@ impl Office {
 
     async fn import_as(&self, caller: &Caller, words: &str) -> Result<Value> {
         let (code, report, errors) = attempt(self.waggle(caller, &format!("{IMPORT} {words}"))?).await?;
-        ensure!(code == 0, "{report} {errors}");
+        let expected = if report["held_pages"].is_array() { 8 } else { 0 };
+        ensure!(code == expected, "{report} {errors}");
         Ok(report)
     }
 

@@ -64,7 +64,7 @@ async fn erasing_a_session_undoes_what_its_duplicate_write_merged_in() -> Result
     let path = format!("/api/graph/nodes/{}", edited.as_str().context("an ID")?);
     send(&site, Method::PATCH, &path, json!({"metadata": {"owner": "zqlater"}})).await?;
     assert!(site.export().await?.contains("zqmerged"));
-    operator.run("erase --session second").await?;
+    operator.erase("--session second").await?;
     let left = site.export().await?;
     assert!(left.contains("zqlater"), "{left}");
     assert!(!left.contains("zqmerged") && left.contains("[\"kept\"]"), "{left}");

@@ -47,7 +47,7 @@ async fn released_data_opens_whole_and_a_release_ends_the_wait_of_its_held_text(
     }
 
     let admin = fixture.person(&dev, "admin_key")?;
-    let import = "import --documents --project guides --source guides guides --json";
+    let import = "import --documents --project guides --source guides --no-strict guides --json";
     for (flags, is_held) in [("", true), ("--release-all --yes", false), ("", false)] {
         let report = fixture.run(&dev, &format!("{import} {flags}"))?;
         let report: Value = serde_json::from_str(&report)?;

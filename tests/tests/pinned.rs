@@ -55,6 +55,7 @@ impl Mask {
                 24 if word.ends_with('Z') && !word.starts_with("2020") => masked += "<time>",
                 10 if is_date(word) && !word.starts_with("2020") => masked += "<date>",
                 20 if word.bytes().all(|byte| byte.is_ascii_hexdigit()) => masked += "<person>",
+                8 if masked.ends_with('#') => masked += "<handle>",
                 _ if word.starts_with("key:") => masked += "<key>",
                 _ => masked += word,
             }

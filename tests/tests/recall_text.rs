@@ -31,9 +31,9 @@ async fn lines_carry_handles_that_tools_accept() -> Result<()> {
     let found = call(&client, "query_graph", json!({"query": "search", "format": "text"})).await?;
     let handle = handle_of(&found.text, "Typesense")?;
     ensure!(
-        found
-            .text
-            .contains(&format!("{handle} 2026-03-04 We decided to use Typesense for search\n")),
+        found.text.contains(&format!(
+            "{handle} 2026-03-04 We decided to use Typesense for search.\n"
+        )),
         "{}",
         found.text
     );
@@ -43,13 +43,13 @@ async fn lines_carry_handles_that_tools_accept() -> Result<()> {
         found.text
     );
     ensure!(
-        found.text.starts_with(found.str("text")?) && found.str("text")?.lines().count() == 3,
+        found.text == found.str("text")? && found.text.lines().count() == 4,
         "{}",
         found.text
     );
     let briefing = call(&client, "prime_context", json!({"format": "text"})).await?;
     ensure!(
-        briefing.text.starts_with(&format!("## Decisions in force\n{handle} ")),
+        briefing.text.contains(&format!("## Decisions in force\n{handle} ")),
         "{}",
         briefing.text
     );
@@ -98,7 +98,7 @@ async fn lines_fit_their_budget_and_continue_on_the_next_page() -> Result<()> {
     let mut handles = Vec::new();
     for _ in 0..20 {
         let page = call(&client, "query_graph", question.clone()).await?;
-        ensure!(page.structured.to_string().len() <= 1_200, "{}", page.structured);
+        ensure!(page.text.len() <= 1_200, "{}", page.text);
         handles.extend(
             page.text
                 .lines()
@@ -158,7 +158,7 @@ async fn a_turn_that_quotes_a_memory_has_its_handle_and_weak_items_have_no_next_
     let client = Client::of(&world.dev)?;
     let said = say(&client, "We decided to use Typesense. Ping #launchpad about it?", "").await?;
     let found = call(&client, "query_graph", json!({"query": "Typesense", "format": "text"})).await?;
-    ensure!(found.str("text")?.lines().count() == 1, "{}", found.text);
+    ensure!(found.text.matches("Typesense").count() == 1, "{}", found.text);
     let edit = json!({"node_id": handle_of(&found.text, "#launchpad")?, "tags": ["search"]});
     let edited = call(&client, "update_node", edit).await?;
     ensure!(

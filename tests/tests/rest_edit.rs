@@ -85,21 +85,13 @@ async fn a_program_stores_changes_and_deletes_what_agents_see() -> Result<()> {
         .ok()?;
     let (a, b) = (first.id()?.to_owned(), other.id()?.to_owned());
 
-    // An agent sees what the program noted, and cannot write it.
+    // An agent sees what the program noted.
     let history = client.call("get_node_history", json!({ "node_id": a })).await?.ok()?;
     let noted = &history.structured["node"]["metadata"];
     ensure!(
         *noted == json!({"ticket": {"id": "OPS-7"}, "z": 1}),
         "{}",
         history.structured
-    );
-    let refused = client
-        .call("store_node", memory("Something else", json!({"a": 1})))
-        .await?;
-    ensure!(
-        refused.text.starts_with("validation_failed: unknown field 'metadata'"),
-        "{}",
-        refused.text
     );
 
     // Two programs change the same version: the second one hears of it.

@@ -237,10 +237,10 @@ async fn a_vault_comes_back_from_a_folder_and_from_a_zip() -> Result<()> {
     ensure!(code == Some(0), "{said}");
     let mode = zip.metadata()?.permissions().mode();
     ensure!(mode & 0o077 == 0, "others may read what agents know: {mode:o}");
-    let (code, said) = waggle(&world, &key, &["import", zip_name])?;
-    ensure!(code == Some(0) && said.contains("format: vault\n"), "{said}");
+    let (code, said) = waggle(&world, &key, &["import", zip_name, "--json"])?;
+    ensure!(code == Some(0) && said.contains("\"format\": \"vault\""), "{said}");
     ensure!(
-        said.contains("nodes_updated: 0\n") && said.contains("conflict_count: 0\n"),
+        said.contains("\"nodes_updated\": 0,") && said.contains("\"conflict_count\": 0,"),
         "{said}"
     );
 
@@ -249,12 +249,12 @@ async fn a_vault_comes_back_from_a_folder_and_from_a_zip() -> Result<()> {
     let text = std::fs::read_to_string(&note)?;
     std::fs::write(&note, text.replace("90 days", "120 days"))?;
     let notes = unpacked.to_str().context("a path of text")?;
-    let (code, said) = waggle(&world, &key, &["import", notes, "--dry-run"])?;
-    ensure!(code == Some(0) && said.contains("nodes_updated: 1\n"), "{said}");
-    let (code, said) = waggle(&world, &key, &["import", notes])?;
-    ensure!(code == Some(0) && said.contains("nodes_updated: 1\n"), "{said}");
-    let (code, said) = waggle(&world, &key, &["import", notes])?;
-    ensure!(code == Some(0) && said.contains("nodes_updated: 0\n"), "{said}");
+    let (code, said) = waggle(&world, &key, &["import", notes, "--dry-run", "--json"])?;
+    ensure!(code == Some(0) && said.contains("\"nodes_updated\": 1,"), "{said}");
+    let (code, said) = waggle(&world, &key, &["import", notes, "--json"])?;
+    ensure!(code == Some(0) && said.contains("\"nodes_updated\": 1,"), "{said}");
+    let (code, said) = waggle(&world, &key, &["import", notes, "--json"])?;
+    ensure!(code == Some(0) && said.contains("\"nodes_updated\": 0,"), "{said}");
     let (_, file) = world.export(&key, "").await?;
     ensure!(file.contains("120 days"), "the edit is there");
 
@@ -318,9 +318,9 @@ async fn a_vault_takes_settled_conflicts_to_another_cluster() -> Result<()> {
 
     let other = World::start()?;
     for round in 0..2 {
-        let (code, said) = waggle(&other, &other.dev.api_key, &["import", zip])?;
+        let (code, said) = waggle(&other, &other.dev.api_key, &["import", zip, "--json"])?;
         ensure!(
-            code == Some(0) && said.contains("conflict_count: 0\n"),
+            code == Some(0) && said.contains("\"conflict_count\": 0,"),
             "round {round}: {said}"
         );
         let elsewhere = Client::of(&other.dev)?;

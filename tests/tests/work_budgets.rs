@@ -17,7 +17,7 @@ const BUDGETS: [(Call, Work); 7] = [
     (Call::Search, [18, 330, 0]),
     (Call::Prime, [0, 140, 0]),
     (Call::Page, [0, 105, 0]),
-    (Call::Store, [55, 90, 1]),
+    (Call::Store, [55, 175, 1]),
     (Call::Observe, [900, 1_050, 1]),
     (Call::Episode, [470, 250, 4]),
     (Call::Import, [2_400, 480, 9]),

@@ -151,6 +151,7 @@ pub(super) const CALLS: &[(&str, &str, &str, Effect, InHistories)] = &[
     ("GET /api/admin/erasures", "?tenant_id=dev", "{}", Reads, NO_TEXT),
     ("POST /api/admin/erasures", "?tenant_id=dev", r#"{"pattern": "salary", "dry_run": true}"#, Reads, Step("erase_text")),
     ("GET /api/admin/erasures/review", "?tenant_id=dev", "{}", Reads, NO_TEXT),
+    ("POST /api/admin/erasures/review", "?tenant_id=dev", r#"{"memory_ids": []}"#, Reads, NO_TEXT),
     ("GET /api/admin/people", "?tenant_id=dev", "{}", Reads, NO_TEXT),
     ("GET /api/admin/policy", "?tenant_id=dev", "{}", Reads, NO_TEXT),
     ("GET /api/admin/projects", "?tenant_id=dev", "{}", Reads, NO_TEXT),

@@ -85,8 +85,8 @@ async fn only_a_stated_replacement_outdates_a_note_and_its_edit_leads_to_the_suc
     assert!(refused.contains("44 euros"), "{refused}");
     let stored = office.ben.get(&format!("/api/graph/nodes/{team}")).await?;
     assert!(!stored.to_string().contains("48 euros"), "{stored}");
-    // Programs edit as they always did.
-    office.ben.tool("update_node", edit).await?;
+    let refused = office.ben.tool("update_node", edit).await.unwrap_err();
+    assert!(refused.to_string().contains("44 euros"), "{refused}");
     office.dev.stop()
 }
 

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use waggle_tests::company::{note, text};
 use waggle_tests::operator::Operator;
 
-use super::{IMPORT, Office, attempt};
+use super::{Office, attempt};
 
 impl Office {
     pub(super) async fn erase(&self, selector: &str, stdin: &str) -> Result<Value> {
@@ -38,7 +38,10 @@ async fn a_source_outlives_its_importer_and_their_other_imports_do_not() -> Resu
     office.write("wiki/days.md", "We have 28 days.")?;
     office.import("wiki").await?;
     office.write("own/plan.md", "My own plan.")?;
-    for words in ["--project handbook own", "--project .personal --source mine own"] {
+    for words in [
+        "--project handbook own/plan.md",
+        "--project .personal --source mine own",
+    ] {
         let (code, _, errors) = attempt(office.waggle(&office.cara, &format!("import --documents {words}"))?).await?;
         assert_eq!(code, 0, "{errors}");
     }
@@ -113,10 +116,10 @@ async fn an_erased_section_stays_out_of_a_renamed_page_and_of_other_imports() ->
         "wiki/desk.md",
         format!("# Night\nThe code is zq4711. Use it once.\n{rest}"),
     )?;
-    let others = ["--documents --source other", "--documents", "--dry-run"];
-    let others = others.map(|words| format!("import {words} --project handbook"));
-    for words in [IMPORT, IMPORT, &others[0], &others[1]] {
-        let (code, report, errors) = attempt(office.waggle(&office.cara, &format!("{words} wiki"))?).await?;
+    let (same, other) = ("--source wiki wiki", "--source other wiki");
+    for words in [same, same, other, "wiki/desk.md"] {
+        let command = format!("import --documents --project handbook --no-strict {words}");
+        let (code, report, errors) = attempt(office.waggle(&office.cara, &command)?).await?;
         assert_eq!(code, 0, "{report} {errors}");
         let stored = office.everything().await?;
         assert!(!stored.contains("zq4711"), "{words}: {stored}");
@@ -129,7 +132,7 @@ async fn an_erased_section_stays_out_of_a_renamed_page_and_of_other_imports() ->
 
     // Without `--documents`, the file would be stored whole.
     office.write("copy/desk.md", std::fs::read(office.path("wiki/desk.md"))?)?;
-    let (_, report, _) = attempt(office.waggle(&office.cara, &format!("{} copy", others[2]))?).await?;
+    let (_, report, _) = attempt(office.waggle(&office.cara, "import --dry-run --project handbook copy")?).await?;
     assert_eq!(report["nodes_created"], 0, "{report}");
     Ok(())
 }
@@ -182,7 +185,7 @@ async fn an_erased_text_stays_out_where_sentences_end_unusually() -> Result<()> 
 async fn a_takeover_keeps_no_words_of_an_erased_importer() -> Result<()> {
     let office = Office::start().await?;
     office.write("wiki/days.md", "We have 25 days a year. Ask early. Mine: Zanzibar.")?;
-    attempt(office.waggle(&office.cara, "import --documents --project handbook wiki")?).await?;
+    attempt(office.waggle(&office.cara, "import --documents --project handbook wiki/days.md")?).await?;
     let section = office
         .ben
         .get(&format!("/api/graph/nodes/{}", office.id_of("Zanzibar").await?))

@@ -236,9 +236,26 @@ async fn a_project_has_nothing_to_take_over_until_it_has_pages_without_a_source(
     assert_eq!(office.cara.get(route).await?["nothing_to_take_over"], true);
 
     office.write("wiki/days.md", "We have 25 days.")?;
-    let unnamed = office.waggle(&office.cara, "import --documents --project handbook wiki")?;
+    let unnamed = office.waggle(&office.cara, "import --documents --project handbook wiki/days.md")?;
     let (code, _, errors) = attempt(unnamed).await?;
     ensure!(code == 0, "{errors}");
     assert_ne!(office.cara.get(route).await?["nothing_to_take_over"], true);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_folder_needs_a_source_and_a_stored_table_follows_its_file() -> Result<()> {
+    let office = Office::start().await?;
+    office.write("wiki/prices.csv", "Plan,Price\nPro,59\n")?;
+    let unnamed = office.waggle(&office.cara, "import --documents --project handbook wiki")?;
+    let (code, _, errors) = attempt(unnamed).await?;
+    assert!(code == 2 && errors.contains("--source wiki --dry-run"), "{errors}");
+
+    office.import("--include csv wiki").await?;
+    office.write("wiki/prices.csv", "Plan,Price\nPro,65\n")?;
+    office.write("wiki/salaries.csv", "Name,Salary\nZebracorn,90\n")?;
+    office.import("wiki").await?;
+    let stored = office.texts().await?.concat();
+    assert!(stored.contains("65") && !stored.contains("Zebracorn"), "{stored}");
     Ok(())
 }

@@ -34,7 +34,7 @@ async fn only_an_administrator_releases_what_may_be_erased_and_is_shown_it_first
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_erasure_names_the_file_and_a_strict_import_fails_while_its_page_waits() -> Result<()> {
+async fn an_erasure_names_the_file_and_an_import_fails_while_its_page_waits() -> Result<()> {
     let office = Office::start().await?;
     office.write("wiki/a.md", "# Night\nCall Quist.\n# Day\nAsk the desk.\n")?;
     office.write("wiki/b.md", "# Pets\nDogs are welcome.\n")?;
@@ -51,7 +51,7 @@ async fn an_erasure_names_the_file_and_a_strict_import_fails_while_its_page_wait
 
     office.write("wiki/a.md", "# Night\nCall Lund.\n# Day\nAsk the porter.\n")?;
     office.write("wiki/b.md", "# Pets\nCats are welcome.\n")?;
-    for (options, expected) in [("wiki", 0), ("--strict wiki", 8)] {
+    for (options, expected) in [("--no-strict wiki", 0), ("wiki", 8), ("--strict wiki", 8)] {
         let (code, report, _) = attempt(office.waggle(&office.cara, &format!("{IMPORT} {options}"))?).await?;
         assert_eq!((code, &report["held_pages"][0]["path"]), (expected, &json!("a.md")));
     }
@@ -59,9 +59,7 @@ async fn an_erasure_names_the_file_and_a_strict_import_fails_while_its_page_wait
         office.texts().await?,
         ["a.md › Day\nAsk the desk.", "b.md › Pets\nCats are welcome."]
     );
-    office
-        .import_as(&office.ben, "--release a.md --yes --strict wiki")
-        .await?;
+    office.import_as(&office.ben, "--release a.md --yes wiki").await?;
     assert_eq!(
         office.texts().await?,
         [

@@ -13,7 +13,7 @@ use waggle_tests::workspace;
 use super::operating::{pair, reports};
 
 async fn erase(dev: &Dev, selector: &str) -> Result<()> {
-    Operator::of(dev)?.run(&format!("erase {selector}")).await.map(drop)
+    Operator::of(dev)?.erase(selector).await.map(drop)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -195,7 +195,15 @@ fn import(dev: &Dev, folder: &Path, project: &str, pages: &[(&str, &str)]) -> Re
         std::fs::write(folder.join(name), text)?;
     }
     let mut command = isolated(&workspace::binary()?, folder);
-    command.args(["import", "--documents", "--source", "wiki", "--project", project]);
+    command.args([
+        "import",
+        "--documents",
+        "--source",
+        "wiki",
+        "--no-strict",
+        "--project",
+        project,
+    ]);
     command.env("WAGGLE_URL", &dev.mcp_url).env("WAGGLE_KEY", &dev.api_key);
     let output = command.arg(folder).output()?;
     ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

@@ -36,11 +36,11 @@ async fn the_second_agent_is_shown_the_first() -> Result<()> {
         .agent("store_node", successor(losers_claim, &[&task, &won]))
         .await?;
     assert!(insisted.starts_with("Stored") && current().await? == 1, "{insisted}");
-    // A program is not refused.
-    loser
+    let by_program = loser
         .tool("store_node", successor("The vendor has done it.", &[&task]))
-        .await?;
-    assert_eq!(current().await?, 2);
+        .await;
+    assert!(by_program.unwrap_err().to_string().contains(losers_claim));
+    assert_eq!(current().await?, 1);
     Ok(())
 }
 

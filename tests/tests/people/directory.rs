@@ -72,7 +72,7 @@ async fn use_and_expiry_are_reported() -> Result<()> {
     );
     lead.store("shop", "decision", "Parcels leave at five").await?;
     ben.store(".personal", "fact", "My parcels go to Ghent").await?;
-    let briefing = ben.tool("prime_context", json!({})).await?;
+    let briefing = ben.tool("prime_context", json!({"project": ".all"})).await?;
     assert!(text(&briefing, "/warnings/0").starts_with("key_expiring"));
     eventually(async || {
         let (usage, people) = (lead.get("/api/usage").await?, lead.get("/api/people").await?);

@@ -121,7 +121,8 @@ async fn removing_a_person_lists_a_copy_without_a_project_but_not_their_own() ->
     team.leaver.store("p", "rule", "Coil every rope clockwise").await?;
     let copy = team.stayer.store(".all", "rule", "Coil every rope clockwise").await?;
     let removal = format!("person remove {} --erase", team.leaver.id());
-    let report = Operator::of(&team.dev)?.run(&removal).await?;
+    let (code, report, _) = Operator::of(&team.dev)?.attempt(&removal, "").await?;
+    assert_eq!(code, Some(8));
     assert_eq!(report["erasure"]["review"], json!([copy["id"]]), "{report}");
     team.lead.assert_has(&["clockwise"], &["kayak"]).await
 }

@@ -46,7 +46,8 @@ impl Team {
         let (code, report, errors) = Operator::of(&self.dev)?
             .attempt(&format!("erase {selector}"), stdin)
             .await?;
-        ensure!(code == Some(0), "{report} {errors}");
+        let is_unfinished = report["needs_review"] == true && report["dry_run"] != true;
+        ensure!(code == Some(if is_unfinished { 8 } else { 0 }), "{report} {errors}");
         Ok(report)
     }
 

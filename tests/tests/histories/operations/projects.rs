@@ -44,7 +44,7 @@ pub(super) fn join(history: &mut History, _: &Step) -> Result<()> {
         (rule.access == Access::Restricted).then_some(rule.members)
     });
     let has_rule = history.masked.is_some_and(|home| CROSSING.contains(&home));
-    let joined = history.command(ADMIN, &format!("project rename {kept} {taken}"));
+    let joined = history.command(ADMIN, &format!("project rename {kept} {taken} --yes"));
     let was_renamed = history.renamed.contains_key(taken);
     let joined = may_be_refused(
         joined,

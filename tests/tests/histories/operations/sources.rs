@@ -184,7 +184,7 @@ fn import_with(history: &mut History, step: &Step, project: Home, folder: Folder
     let name = history.name_of(step.who, project);
     let printed = history.command(
         step.who,
-        &format!("import --documents --project {name} --source wiki --yes {options} wiki"),
+        &format!("import --documents --project {name} --source wiki --yes --no-strict {options} wiki"),
     )?;
     let waiting = waiting_pages(history, &folder, &printed)?;
     let model = &mut history.model;
