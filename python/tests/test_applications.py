@@ -100,7 +100,7 @@ class Applications(unittest.TestCase):
     def test_a_deleted_memory_leaves_the_context(self):
         self.ana.record(ADDRESS, "Quince Lane, got it.", session_id=1)
         self.ana.record("I'm allergic to peanuts.", "Noted.", session_id=1)
-        (allergy, address), echo = ids(self.ana.list()), self.turns("transcript_id")[1]
+        (allergy, address), echo = ids(self.ana.list(with_turns=False)), self.turns("transcript_id")[1]
         self.ana.delete(address, with_turns=True)
         self.ana.delete(echo)
         self.ana.delete(allergy)

@@ -40,7 +40,7 @@ class Records(unittest.TestCase):
         said = [("Ada", "I use Redis."), ("ben_2", "I use Redis."), ("ben_2", "I no longer use Redis.")]
         messages = [{"role": "user", "name": name, "content": text} for name, text in said]
         self.ana.record_messages([*messages, NOTED], session_id=1)
-        current = [memory for memory in self.ana.list() if memory["node_type"] != "entity"]
+        current = [memory for memory in self.ana.list(with_turns=False) if memory["node_type"] != "entity"]
         self.assertEqual(texts(current), ["Ada: I use Redis", "ben_2: I no longer use Redis"])
         self.assertEqual({hit["speaker_name"] for hit in self.ana.search("Redis")}, {"Ada", "ben_2"})
         self.assertIn("Ada: I use Redis", self.ana.context("Redis"))

@@ -90,7 +90,9 @@ export class Client {
     /** All memories, newest first. Without a filter, a user's list also has the messages that `context` can quote. */
     list(options: ListOptions & { withTurns: false }): Promise<Memory[]>;
     list(options?: ListOptions & { withTurns?: boolean }): Promise<(Memory | MemoryHit)[]>;
-    async list({ withTurns = this.#user !== "", ...options }: ListOptions & { withTurns?: boolean } = {}): Promise<(Memory | MemoryHit)[]> {
+    async list({ withTurns = this.#user !== "", ...options }: ListOptions & { withTurns?: boolean } = {}): Promise<
+        (Memory | MemoryHit)[]
+    > {
         const pages = await allPages((cursor) => this.listPage({ ...options, limit: PAGE_MAX, cursor }));
         const memories = pages.flatMap((page) => page.memories);
         const filters = [...Object.values(filtersOf(options)), namesOf(options.kinds, "kinds"), options.agentId];

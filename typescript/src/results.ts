@@ -1,5 +1,5 @@
 // Gives memories from every route the fields of a search result.
-import type { Memory, MemoryHit} from "./types.js";
+import type { Memory, MemoryHit } from "./types.js";
 
 export function described<T extends Memory | MemoryHit>(memory: T): T {
     const speaker = ["user", "assistant"].find((role) => memory.tags?.includes(`speaker:${role}`));

@@ -52,7 +52,10 @@ await test("a deleted memory takes its turns along on request", async () => {
     const ana = project().forUser("ana");
     await ana.record(ADDRESS, "Quince Lane, got it.", session);
     await ana.record("I'm allergic to peanuts.", "Noted.", session);
-    const [[allergy = "", address = ""], [, echo = ""]] = [ids(await ana.list()), await turns(ana, "transcript_id")];
+    const [[allergy = "", address = ""], [, echo = ""]] = [
+        ids(await ana.list({ withTurns: false })),
+        await turns(ana, "transcript_id"),
+    ];
     for (const id of [address, echo]) await ana.delete(id, { withTurns: true });
     await ana.delete(allergy);
     assert.deepEqual(await turns(ana), [" ".repeat(24), "Noted."]);

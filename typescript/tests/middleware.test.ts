@@ -50,7 +50,7 @@ await test("a failed and a regenerated answer store the message once", async (t)
     assert.deepEqual(await turns(client), [ADDRESS]);
     await generateText({ model: model(), prompt: ADDRESS });
     await streamText({ model: model(), prompt: ADDRESS }).text;
-    assert.deepEqual([await turns(client), (await client.list()).length], [[ADDRESS, "Done."], 1]);
+    assert.deepEqual([await turns(client), (await client.list({ withTurns: false })).length], [[ADDRESS, "Done."], 1]);
 });
 
 await test("messages in a row and repeated words are stored, and summaries are not", async (t) => {

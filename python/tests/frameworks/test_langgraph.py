@@ -115,7 +115,7 @@ class LangGraph(unittest.TestCase):
         model = Scripted(messages=iter([calling("add_memory", content="Ana has a cat."), "Done."]))
         agent = create_agent(model, memory_tools(self.client, deadline=60), context_schema=Context)
         asyncio.run(self.graph(agent).ainvoke(INPUT, context=Context(7)))
-        self.assertEqual((self.turns(), len(self.client.for_user(7).list())), ([HOME, "Done."], 2))
+        self.assertEqual((self.turns(), len(self.client.for_user(7).list(with_turns=False))), ([HOME, "Done."], 2))
 
     def test_a_silent_gateway(self):
         with socket.create_server(("127.0.0.1", 0)) as silent:
