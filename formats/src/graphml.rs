@@ -105,7 +105,7 @@ impl<W: Write> Writer<W> {
         let digest: [u8; 32] = self.hasher.finalize().into();
         Ok(Summary {
             counts: self.order.counts,
-            content_hash: format!("sha256:{}", hex::encode(&digest)),
+            content_hash: format!("sha256:{}", hex::encode(digest)),
             bytes: self.bytes,
         })
     }

@@ -37,8 +37,8 @@ impl From<&Signature> for SignatureShape {
     fn from(signature: &Signature) -> Self {
         Self {
             algorithm: "ed25519".to_owned(),
-            public_key: hex::encode(&signature.public_key),
-            value: hex::encode(&signature.bytes),
+            public_key: hex::encode(signature.public_key),
+            value: hex::encode(signature.bytes),
         }
     }
 }

@@ -149,7 +149,7 @@ pub(crate) fn incarnation(dir: &DataDir) -> Result<[u8; 16]> {
     }
     let mut bytes = [0; 16];
     random(&mut bytes)?;
-    identity::write(&path, format!("{}\n", hex::encode(&bytes)).as_bytes(), Access::Everyone)?;
+    identity::write(&path, format!("{}\n", hex::encode(bytes)).as_bytes(), Access::Everyone)?;
     Ok(bytes)
 }
 
@@ -225,7 +225,7 @@ pub(crate) fn ensure_secrets(dir: &DataDir) -> Result<()> {
         if !path.exists() {
             let mut bytes = [0; SECRET_BYTES];
             random(&mut bytes)?;
-            identity::write(&path, format!("{}\n", hex::encode(&bytes)).as_bytes(), Access::Owner)?;
+            identity::write(&path, format!("{}\n", hex::encode(bytes)).as_bytes(), Access::Owner)?;
         }
     }
     Ok(())

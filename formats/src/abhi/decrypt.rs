@@ -58,7 +58,7 @@ pub fn decrypt<R: Read + Seek, W: Write + Seek>(input: R, passphrase: &str, out:
         zip.write_all(&lines)?;
     }
     let digest: [u8; 32] = hash.finalize().into();
-    plain.value["content_hash"] = json!(format!("sha256:{}", hex::encode(&digest)));
+    plain.value["content_hash"] = json!(format!("sha256:{}", hex::encode(digest)));
     zip.start_file(MANIFEST, options()).map_err(std::io::Error::other)?;
     zip.write_all(canonical(&plain.value).as_bytes())?;
     Ok(zip.finish().map_err(std::io::Error::other)?)

@@ -63,7 +63,7 @@ pub fn encrypt<R: Read + Seek, W: Write + Seek>(
         zip.write_all(&member)?;
     }
     let digest: [u8; 32] = hash.finalize().into();
-    sealed.value["content_hash"] = json!(format!("sha256:{}", hex::encode(&digest)));
+    sealed.value["content_hash"] = json!(format!("sha256:{}", hex::encode(digest)));
     zip.start_file(MANIFEST, options()).map_err(io::Error::other)?;
     zip.write_all(canonical(&sealed.value).as_bytes())?;
     Ok(zip.finish().map_err(io::Error::other)?.flush()?)

@@ -224,12 +224,12 @@ pub(super) fn hash_lines<R: Read + Seek>(
             all.update(b"\n");
         }
         let digest: [u8; 32] = own.finalize().into();
-        if hex::encode(&digest) != member.sha256 || member.size.is_some_and(|stated| stated != size) {
+        if hex::encode(digest) != member.sha256 || member.size.is_some_and(|stated| stated != size) {
             return Err(ReadError::Hash { what: name.to_owned() });
         }
     }
     let digest: [u8; 32] = all.finalize().into();
-    Ok((format!("sha256:{}", hex::encode(&digest)), counts))
+    Ok((format!("sha256:{}", hex::encode(digest)), counts))
 }
 
 fn read_signature<R: Read + Seek>(container: &mut Container<R>) -> Result<Signature, ReadError> {

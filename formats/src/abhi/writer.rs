@@ -318,7 +318,7 @@ impl<'a, W: Read + Write + Seek> Writer<'a, W> {
         }
         let digest: [u8; 32] = self.hasher.clone().finalize().into();
         let member = LINES.get(self.open).copied().unwrap_or(WINDOWS);
-        let about = json!({"encrypted": self.encryption.is_some(), "sha256": hex::encode(&digest), "size": self.size});
+        let about = json!({"encrypted": self.encryption.is_some(), "sha256": hex::encode(digest), "size": self.size});
         self.members.insert(member.to_owned(), about);
         Ok(())
     }

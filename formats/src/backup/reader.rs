@@ -221,7 +221,7 @@ impl<R: Read> Reader<R> {
         self.scanner
             .peek()
             .map_err(|trouble| trouble.at(self.place("content_hash", None)))?;
-        let content_hash = format!("sha256:{}", hex::encode(&self.scanner.hash()));
+        let content_hash = format!("sha256:{}", hex::encode(self.scanner.hash()));
         let stated: String = self.member("content_hash")?;
         if stated != content_hash {
             return Err(ReadError::Hash {

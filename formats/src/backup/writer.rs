@@ -103,7 +103,7 @@ impl<W: Write> Writer<W> {
         let counts = self.order.counts;
         self.member("counts", &counts)?;
         let digest: [u8; 32] = self.hasher.clone().finalize().into();
-        let content_hash = format!("sha256:{}", hex::encode(&digest));
+        let content_hash = format!("sha256:{}", hex::encode(digest));
         self.member("content_hash", &content_hash)?;
         let signature = sign(&content_hash);
         self.put(b"\"signature\":")?;

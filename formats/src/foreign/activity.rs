@@ -162,8 +162,10 @@ impl Collector {
             self.activity.branch = shell::bounded(&self.branch);
         }
         self.unexplained.clear();
-        let mut whole = ExplainedActivity::default();
-        whole.activity = std::mem::take(&mut self.activity);
+        let mut whole = ExplainedActivity {
+            activity: std::mem::take(&mut self.activity),
+            ..ExplainedActivity::default()
+        };
         for (run, said) in self.explanations.drain(..) {
             let position = whole.activity.commands.iter().position(|kept| *kept == run);
             whole.explanations.extend(position.map(|position| (position, said)));

@@ -395,7 +395,7 @@ impl json::Word for ContentHash {
     }
 
     fn show(&self) -> String {
-        hex::encode(&self.0)
+        hex::encode(self.0)
     }
 }
 

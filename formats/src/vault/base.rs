@@ -84,7 +84,7 @@ pub(super) fn relation_key(relationship: &str, target: &str) -> String {
 
 /// SHA-256 in hexadecimal.
 pub(super) fn hash_of(bytes: &[u8]) -> String {
-    hex::encode(&Sha256::digest(bytes))
+    hex::encode(Sha256::digest(bytes))
 }
 
 /// A hash over many parts, each with its length.
@@ -98,6 +98,6 @@ impl ContentHash {
     }
 
     pub(super) fn finish(self) -> String {
-        format!("sha256:{}", hex::encode(&self.0.finalize()))
+        format!("sha256:{}", hex::encode(self.0.finalize()))
     }
 }

@@ -35,7 +35,7 @@ pub(crate) fn to_line(turn: &Turn, message: Option<Message>, tenant: &str) -> Re
     }
     Ok(json!({
         "agent_id": turn.scope.agent_id,
-        "content_hash": hex::encode(&digest),
+        "content_hash": hex::encode(digest),
         "embedding_b64": "",
         "embedding_dim": 0,
         "embedding_model_id": "",

@@ -299,10 +299,11 @@ fn a_fault_is_charged_to_its_node_and_is_critical_once_it_stops_writes() {
 #[test]
 fn a_certificate_of_a_day_has_one_condition_once_something_is_wrong() {
     let names = |overdue_in: i64, failure: Option<&str>, is_missing| {
-        let mut https = HttpsStatus::default();
-        https.overdue_at = Some(NOW.plus(overdue_in));
-        https.order_failure = failure.map(str::to_owned);
-        https.is_missing = is_missing;
+        let https = HttpsStatus {
+            overdue_at: Some(NOW.plus(overdue_in)),
+            order_failure: failure.map(str::to_owned),
+            is_missing,
+        };
         let found = of_gateway([("https".to_owned(), NOW.0 + Millis::DAY)].into(), https, NOW);
         Vec::from_iter(found.into_iter().map(|condition| condition.name))
     };

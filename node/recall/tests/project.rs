@@ -148,8 +148,10 @@ fn a_briefing_grows_with_its_budget_counts_the_rest_and_keeps_an_old_trap_first(
     tenant.read(None, false, |source| {
         let mut before = Vec::new();
         for bytes in [800, 8_000, 200_000] {
-            let mut budget = Budget::default();
-            budget.bytes = bytes;
+            let budget = Budget {
+                bytes,
+                ..Budget::default()
+            };
             let composed = compose(source, &shop(), &[], budget);
             let lines = Vec::from_iter(composed.briefing.memories.into_iter().map(|memory| memory.content));
             assert!(lines.len() > before.len() && lines.starts_with(&before));

@@ -105,7 +105,7 @@ impl Seed {
         let foreign = if has_content(ca) && !certificates::is_from_seed(ca, &self.derive(CA_KEY))? {
             ca
         } else if has_content(pepper)
-            && std::fs::read(pepper)?.trim_ascii() != hex::encode(&self.derive(PEPPER)).as_bytes()
+            && std::fs::read(pepper)?.trim_ascii() != hex::encode(self.derive(PEPPER)).as_bytes()
         {
             pepper
         } else {
@@ -122,7 +122,7 @@ impl Seed {
 
     fn write_secrets(&self, pepper: &Path, cluster_secret: &Path) -> Result<()> {
         for (purpose, path) in [(PEPPER, pepper), (CLUSTER_SECRET, cluster_secret)] {
-            let text = format!("{}\n", hex::encode(&self.derive(purpose)));
+            let text = format!("{}\n", hex::encode(self.derive(purpose)));
             identity::write(path, text.as_bytes(), Access::Owner)?;
         }
         Ok(())

@@ -41,7 +41,7 @@ export function ClusterPage() {
                 <Empty title="This page needs an operator key">Your key administers its own tenant only.</Empty>
             ) : (
                 <Await value={cluster}>
-                    {({ nodes, shards}) => (
+                    {({ nodes, shards }) => (
                         <>
                             <section class="stack">
                                 <h2>Conditions</h2>
