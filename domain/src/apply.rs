@@ -16,6 +16,7 @@ mod curation;
 mod delete;
 mod duplicates;
 mod edits;
+mod erased_texts;
 mod erasure;
 mod federation;
 mod forget;

@@ -1,7 +1,7 @@
 //! The JSON backup, `waggle-cluster-backup` version 1: everything that is kept of a graph, in one object.
 //!
 //! Members, in this order: format, format_version, tenant_id, exported_at, read_at, scope, embedding_model_id,
-//! rules_version, sessions, transcripts, nodes, edges, redirects, tombstones, counts, content_hash, signature. Records
+//! rules_version, erased_texts (if any), sessions, transcripts, nodes, edges, redirects, tombstones, counts, content_hash, signature. Records
 //! stand one on a line, sorted by id (sessions by project and session), their keys sorted; the same records with the
 //! same header are the same bytes.
 //!
@@ -21,6 +21,7 @@ pub use writer::Writer;
 use serde::{Deserialize, Serialize};
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
+use waggle_domain::governance::erasure::text::ErasedText;
 
 use crate::counts::Counts;
 use crate::signature::Signature;
@@ -30,6 +31,7 @@ pub const FORMAT: &str = "waggle-cluster-backup";
 /// The value of `format_version`.
 pub const VERSION: u32 = 1;
 
+const ERASED_TEXTS: &str = "erased_texts";
 /// Members that hold records, in order.
 const SECTIONS: [&str; 6] = ["sessions", "transcripts", "nodes", "edges", "redirects", "tombstones"];
 
@@ -48,6 +50,8 @@ pub struct Header {
     pub embedding_model_id: String,
     /// The rules in force when it was written.
     pub rules_version: u32,
+    /// Only an administrator's export of everything has them.
+    pub erased_texts: Vec<ErasedText>,
 }
 
 /// What a backup holds, known at its end.

@@ -7,7 +7,7 @@ use std::str::FromStr;
 use serde::de::{DeserializeOwned, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
-use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, MessageId, PairId, TurnId};
+use waggle_domain::base::id::{ErasedId, EvidenceId, LinkId, MemoryId, MessageId, PairId, TurnId};
 use waggle_domain::base::kind::{Confidence, Kind, Modality, Origin, Relationship, Role};
 use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
@@ -153,7 +153,7 @@ macro_rules! ids {
     )*};
 }
 
-ids!(EvidenceId LinkId MemoryId MessageId PairId TurnId);
+ids!(ErasedId EvidenceId LinkId MemoryId MessageId PairId TurnId);
 
 macro_rules! words {
     ($($word:ident)*) => {$(

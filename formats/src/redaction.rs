@@ -2,6 +2,7 @@
 //! HTML) are redacted by [`redact`], with the fixed patterns of [`crate::secrets`].
 
 mod edits;
+mod erased;
 mod pass;
 mod records;
 mod rules;
@@ -13,6 +14,7 @@ use std::cell::Cell;
 use crate::secrets::{redact_metadata, redact_text};
 
 pub use edits::Edits;
+pub use erased::{ERASED_PLACEHOLDER, ErasedTexts};
 pub use pass::{Error, Pass, Texts};
 pub use records::ImportRedactor;
 

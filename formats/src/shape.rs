@@ -1,6 +1,7 @@
 //! Records as the members of files show them. Fields are declared in the order of their names, so that what serde writes
 //! is canonical; a test of the backup checks it.
 
+pub(crate) mod erased_text;
 pub(crate) mod link;
 pub(crate) mod memory;
 pub(crate) mod statement;

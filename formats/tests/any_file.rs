@@ -101,6 +101,7 @@ fn any_field_may_have_any_value() {
 fn any_bytes_may_be_changed_or_cut() {
     let mut draw = Draw::new(std::env::var("WAGGLE_SEED").map_or(1, |seed| seed.parse().unwrap()));
     let header = backup::Header {
+        erased_texts: Vec::new(),
         tenant_id: "acme".to_owned(),
         exported_at: Millis(0),
         read_at: String::new(),

@@ -14,6 +14,7 @@ use crate::generate::Draw;
 
 fn header(draw: &mut Draw) -> Header {
     Header {
+        erased_texts: Vec::new(),
         tenant_id: "acme".to_owned(),
         exported_at: Millis(1_800_000_000_000),
         read_at: "a read point \"7\"".to_owned(),

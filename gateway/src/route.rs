@@ -112,6 +112,8 @@ pub(crate) struct Call {
     pub(crate) is_agent: bool,
     /// The call named the project `.all`: its data belongs to no project, and is for the team and not for end users.
     pub(crate) is_for_team: bool,
+    /// What the call stores comes from a file, so erased texts are masked.
+    pub(crate) is_import: bool,
     /// Set when a write succeeds: its shard and applied index, with which the caller can read its own write.
     pub(crate) write_point: Arc<Mutex<Option<wire::ReadPoint>>>,
     /// Set when redaction has changed the text of a write.
@@ -130,6 +132,7 @@ impl Call {
             is_recall: false,
             is_agent: false,
             is_for_team: false,
+            is_import: false,
             write_point: Arc::default(),
             is_masked: Arc::default(),
         }
@@ -259,6 +262,7 @@ impl Cluster {
                 viewer: Some(caller.viewer()),
                 is_agent: call.is_agent,
                 is_for_team: call.is_for_team,
+                is_import: call.is_import,
             };
             // A balanced recall gets half of the time, so that the leader can still serve it if this replica does not.
             let remaining = if is_balanced { remaining / 2 } else { remaining };

@@ -4,6 +4,7 @@
 //! making replicas diverge.
 
 pub mod content_words;
+pub mod correction;
 pub mod deleted;
 pub mod dialogue;
 pub mod extract;

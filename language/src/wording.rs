@@ -8,6 +8,10 @@ use crate::text::cues::informative_terms;
 
 /// Fewer shared words are a subject in common, and no repetition.
 const SHARED_MIN: usize = 3;
+/// From this similarity of their letters, two words are spellings of one.
+const RESPELLING_MIN: f64 = 0.7;
+/// The first words of a sentence among which a swap is sought.
+const SWAPPED_MAX: usize = 64;
 
 /// The words and numbers of one sentence, without its speaker's name.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,18 +21,37 @@ pub struct Wording {
     /// Every word, for a sentence such as "Yes, please" that has none of substance.
     words: Vec<String>,
     numbers: BTreeSet<String>,
+    /// The positions of the words that begin with a capital.
+    capitals: Vec<usize>,
 }
 
 impl Wording {
     pub fn of(sentence: &str) -> Self {
         let (_, text) = speaker::split(sentence);
-        let lower = text.to_lowercase();
-        let words = lower.split(|c: char| !c.is_alphanumeric());
+        let mut words = Vec::new();
+        let mut capitals = Vec::new();
+        for piece in text.split_inclusive(|c: char| !c.is_alphanumeric()) {
+            let word = piece.trim_end_matches(|c: char| !c.is_alphanumeric());
+            // "Noted, the kiln is hot" does not begin with a name.
+            let is_opener = words.is_empty() && piece.ends_with([',', ':', '!']);
+            if word.starts_with(char::is_uppercase) && !is_opener {
+                capitals.push(words.len());
+            }
+            words.extend((!word.is_empty()).then(|| word.to_lowercase()));
+        }
         Self {
             terms: informative_terms(text),
-            words: words.filter(|word| !word.is_empty()).map(str::to_owned).collect(),
+            words,
             numbers: numbers_in(text),
+            capitals,
         }
+    }
+
+    /// For a request, whose first word is a verb that may have been misquoted, and no name.
+    #[must_use]
+    pub fn into_request(mut self) -> Self {
+        self.capitals.retain(|at| *at > 0);
+        self
     }
 
     pub fn word_count(&self) -> usize {
@@ -44,8 +67,58 @@ impl Wording {
         !self.numbers.is_subset(&other.numbers) && !other.numbers.is_subset(&self.numbers)
     }
 
+    pub(crate) fn has_number_beside(&self, other: &Self) -> bool {
+        !self.numbers.is_subset(&other.numbers)
+    }
+
+    /// Whether a word after the first looks like a name.
+    pub(crate) fn has_inner_name(&self) -> bool {
+        self.capitals.iter().any(|at| *at > 0 && self.is_term(*at))
+    }
+
+    /// Whether this sentence has another name in the place of one of the other's. "I" for "Hana" changes none.
+    pub fn changes_a_name_of(&self, other: &Self) -> bool {
+        let mut pairs = self.swaps(&self.capitals, other, &other.capitals).into_iter();
+        pairs.any(|(own, theirs)| self.is_term(own) && other.is_term(theirs))
+    }
+
+    /// Whether it has another word of substance in the place of one of the other's, and not merely another spelling.
+    pub fn changes_a_word_of(&self, other: &Self) -> bool {
+        let [all_own, all_theirs] = [self, other].map(|one| Vec::from_iter(0..one.words.len()));
+        self.swaps(&all_own, other, &all_theirs)
+            .into_iter()
+            .any(|(own, theirs)| {
+                let likeness = strsim::normalized_damerau_levenshtein(&self.words[own], &other.words[theirs]);
+                let is_new = !informative_terms(&self.words[own]).is_subset(&other.terms);
+                likeness < RESPELLING_MIN && is_new && other.is_term(theirs)
+            })
+    }
+
+    fn is_term(&self, position: usize) -> bool {
+        !informative_terms(&self.words[position]).is_empty()
+    }
+
+    /// The pairs among these positions whose words the other sentence lacks, and which follow or precede the same word.
+    fn swaps(&self, own: &[usize], other: &Self, theirs: &[usize]) -> Vec<(usize, usize)> {
+        let unshared = |one: &Self, positions: &[usize], two: &Self| {
+            let all = positions.iter().copied().take(SWAPPED_MAX);
+            Vec::from_iter(all.filter(|at| !two.words.contains(&one.words[*at])))
+        };
+        let is_same = |a: usize, b: usize| self.words.get(a).is_some_and(|word| other.words.get(b) == Some(word));
+        let theirs = unshared(other, theirs, self);
+        let mut pairs = Vec::new();
+        for a in unshared(self, own, other) {
+            for b in theirs.iter().copied() {
+                if is_same(a + 1, b + 1) || (a > 0 && b > 0 && is_same(a - 1, b - 1)) {
+                    pairs.push((a, b));
+                }
+            }
+        }
+        pairs
+    }
+
     /// Whether this sentence has exactly the words of `original`, or three quarters of them and at least three. A sentence that has
-    /// another number in the place of one of the original's says something else.
+    /// another number or name in the place of one of the original's says something else.
     pub fn repeats(&self, original: &Self) -> bool {
         if self.changes_a_number_of(original) || original.words.is_empty() {
             return false;
@@ -54,7 +127,8 @@ impl Wording {
             return self.words == original.words;
         }
         let shared = self.shared(original);
-        self.terms == original.terms || (shared >= SHARED_MIN && 4 * shared >= 3 * original.terms.len())
+        let has_most = shared >= SHARED_MIN && 4 * shared >= 3 * original.terms.len();
+        self.terms == original.terms || (has_most && !self.changes_a_name_of(original))
     }
 
     /// Whether this sentence repeats `original` and lacks none of its terms. With one term less, it may be about somebody else.
@@ -117,10 +191,21 @@ mod tests {
     }
 
     #[test]
-    fn a_statement_about_somebody_else_lacks_a_term() {
+    fn a_statement_about_somebody_else_is_no_repetition() {
         let original = Wording::of("Ines glazes the large bowls on Fridays.");
-        let other = Wording::of("Karl glazes the large bowls on Fridays.");
-        assert!(other.repeats(&original) && !other.repeats_all_of(&original));
+        for (sentence, repeats) in [
+            ("Karl glazes the large bowls on Fridays.", false),
+            ("I hear that Karl Berg glazes the large bowls on Fridays.", false),
+            ("Ines glazes the large bowls on Mondays.", false),
+            ("I glaze the large bowls on Fridays.", true),
+            ("She glazes the large bowls on Fridays.", true),
+            ("Noted: glazes the large bowls on Fridays.", true),
+            ("Remember that Ines paints the large bowls on Fridays.", true),
+        ] {
+            let other = Wording::of(sentence);
+            assert_eq!(other.repeats(&original), repeats, "{sentence}");
+            assert!(!other.repeats_all_of(&original), "{sentence}");
+        }
         assert!(Wording::of("On Fridays, Ines glazes all large bowls.").repeats_all_of(&original));
     }
 

@@ -52,6 +52,7 @@ use waggle_domain::cluster::people::ChangePeople;
 use waggle_domain::cluster::sign_in::ChangeSignIn;
 use waggle_domain::federation::{Move, Revision, Shipped};
 use waggle_domain::governance::audit::Audit;
+use waggle_domain::governance::erasure::text::ErasedText;
 use waggle_domain::graph::record::Record;
 use waggle_domain::graph::section::{ErasedParts, FolderImport};
 use waggle_domain::state::command::Entry;
@@ -211,6 +212,19 @@ pub fn encode_erased_parts(parts: &ErasedParts) -> Vec<u8> {
 pub fn decode_erased_parts(bytes: &[u8], steps: &mut usize) -> Result<Vec<ErasedParts>, Malformed> {
     let parts: generated::AllErasedParts = crate::metered::decode(bytes, steps)?;
     message::from_messages("parts", parts.all)
+}
+
+/// The records of erased texts, as an office or a gateway is sent them. No records are no bytes.
+pub fn encode_erased_texts(records: &[ErasedText]) -> Vec<u8> {
+    let all = message::to_messages(records);
+    generated::ErasedTexts { all }.encode_to_vec()
+}
+
+pub fn decode_erased_texts(bytes: &[u8]) -> Result<Vec<ErasedText>, Malformed> {
+    // Enough for all that a tenant keeps, with the lifted ones.
+    let mut steps = 32 * ErasedText::KEPT_MAX;
+    let texts: generated::ErasedTexts = crate::metered::decode(bytes, &mut steps)?;
+    message::from_messages("erased_texts", texts.all)
 }
 
 /// When folders were imported, as a peer is told. No imports are no bytes.

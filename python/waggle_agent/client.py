@@ -40,7 +40,8 @@ from .gateway import HANDOFF, Gateway
 from .results import described
 from .workers import Workers
 
-DELETED_TURNS_MAX = 1000
+DELETED_AT_ONCE = 50
+DELETED_ALONG_MAX = 1000
 RECORDED_COUNTS = ("transcript_records_written", "transcript_records_skipped", "nodes_created", "nodes_reused")
 ERASED_COUNTS = ("memories", "evidence", "turns", "links", "sessions")
 
@@ -69,7 +70,7 @@ class Client:
         self._api = Api(gateway if user_id is Default.NO_USER else gateway.for_user(self.project), retries)
         self._workers = Workers()
         # Deleting one search result can delete a later one. A loop over the results must not fail for that.
-        self._deleted_turns = collections.deque[tuple[str, str]](maxlen=DELETED_TURNS_MAX)
+        self._deleted_along = collections.deque[tuple[str, str]](maxlen=DELETED_ALONG_MAX)
 
     def for_user(self, user_id: Id) -> Self:
         """A client that stores and finds only this user's memories, and also finds those of `PROJECT/users`."""
@@ -226,24 +227,22 @@ class Client:
         if content is None:
             raise ValueError("content is needed to replace a turn by a memory")
         memory = self._store(target["project"], "fact", change)
-        turns.delete(self._api, target["id"])
+        turns.delete_alone(self._api, target["id"])
         return memory
 
     def delete(self, memory_id: Id, *, with_turns: bool = False) -> None:
-        """Deletes a memory or a turn. If `with_turns` is set, its source turns and their replies go too."""
-        if (self.project, str(memory_id)) in self._deleted_turns:
+        """Deletes a memory, or a turn with what came only from it. With `with_turns`, a memory's source turns go too."""
+        if (self.project, str(memory_id)) in self._deleted_along:
             return
         target = self._target(memory_id)
         related = turns.behind(self._api, target) if with_turns and "source" in target else []
-        # The target goes first: if a policy refuses that, the conversation stays whole.
-        if target.get("source") == "turn":
-            turns.delete(self._api, target["id"])
-        else:
-            self._api.tool("delete_node", {"node_id": target["id"]})
-        for turn_id in related:
-            if turn_id != target["id"]:
-                turns.delete(self._api, turn_id)
-                self._deleted_turns.append((self.project, turn_id))
+        others = [turn_id for turn_id in related if turn_id != target["id"]]
+        # The target is in every call: if a policy refuses that, the conversation stays whole.
+        for start in range(0, max(len(others), 1), DELETED_AT_ONCE):
+            also = others[start : start + DELETED_AT_ONCE] or None
+            reply = self._api.tool("delete_node", {"node_id": target["id"], "also": also})
+            # A caller who deletes each item of a list will come to these too.
+            self._deleted_along.extend((self.project, gone) for gone in reply.get("also_deleted", []))
 
     def history(self, memory_id: Id) -> builtins.list[Json]:
         """The versions of a memory, newest first. A turn has one."""

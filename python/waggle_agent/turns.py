@@ -65,9 +65,10 @@ def behind(api: Api, memory: Json) -> list[str]:
     return found
 
 
-def delete(api: Api, turn_id: str) -> None:
+def delete_alone(api: Api, turn_id: str) -> None:
+    """Leaves the turn's answer, and the memories that were extracted from either."""
     with contextlib.suppress(NotFoundError):
-        api.call(f"/api/transcripts/{turn_id}", method="DELETE")
+        api.call(f"/api/transcripts/{turn_id}?alone=true", method="DELETE")
 
 
 def _session(api: Api, project: str, session: str) -> dict[str, Json]:

@@ -1,6 +1,7 @@
 //! `waggle import --documents --source`, against a server. `formats/tests/documents` has the matching of sections.
 
 mod converters;
+mod erased_texts;
 mod erasure;
 mod folders;
 mod held;

@@ -1,6 +1,9 @@
 //! "Forget that": what goes with a deletion, what stays, and what every reader gets afterwards.
 
 mod agents;
+mod corrections;
+mod interruptions;
+mod messages;
 mod readers;
 mod requests;
 mod rivals;

@@ -27,7 +27,8 @@ import type {
     Version,
 } from "./types.js";
 
-const DELETED_TURNS_MAX = 1000;
+const DELETED_AT_ONCE = 50;
+const DELETED_ALONG_MAX = 1000;
 
 /** A program for an earlier release may return this where it has declared `void`. */
 // eslint-disable-next-line @typescript-eslint/no-invalid-void-type
@@ -49,7 +50,7 @@ export class Client {
     /** The project, if it is an end user's. */
     readonly #user: string;
     /** Deleting one search result can delete a later one. A loop over the results must not fail for that. */
-    #deletedTurns: string[] = [];
+    #deletedAlong: string[] = [];
 
     constructor(options: Options = {}) {
         this.#options = { ...options };
@@ -63,7 +64,7 @@ export class Client {
     /** A client that stores and finds only this user's memories, and also finds those of `PROJECT/users`. */
     forUser(userId: Id | User): Client {
         const client = new Client({ ...this.#options, userId });
-        client.#deletedTurns = this.#deletedTurns;
+        client.#deletedAlong = this.#deletedAlong;
         return client;
     }
 
@@ -156,22 +157,25 @@ export class Client {
         }
         if (content == null) throw new TypeError("content is needed to replace a turn by a memory");
         const memory = await this.#store(target.project ?? "", content, options);
-        await turns.remove(api, target.id);
+        await turns.removeAlone(api, target.id);
         return memory;
     }
 
-    /** Deletes a memory or a turn. If `withTurns` is set, its source turns and their replies go too. */
+    /** Deletes a memory, or a turn with what came only from it. With `withTurns`, a memory's source turns go too. */
     async delete(id: string, options: CallOptions & { withTurns?: boolean } = {}): Promise<void> {
-        if (this.#deletedTurns.includes(`${this.project} ${id}`)) return;
+        if (this.#deletedAlong.includes(`${this.project} ${id}`)) return;
         const [api, target] = [this.#api(options), await this.#target(id, options)];
         const related = target && options.withTurns ? await turns.behind(api, target) : [];
-        // The target goes first: if a policy refuses that, the conversation stays whole.
-        if (target?.source === "turn") await turns.remove(api, target.id);
-        else await api.tool("delete_node", { node_id: target?.id ?? id });
-        for (const turn of related.filter((other) => other !== target?.id)) {
-            if (this.#deletedTurns.length >= DELETED_TURNS_MAX) this.#deletedTurns.shift();
-            await turns.remove(api, turn);
-            this.#deletedTurns.push(`${this.project} ${turn}`);
+        const others = related.filter((other) => other !== target?.id);
+        // The target is in every call: if a policy refuses that, the conversation stays whole.
+        for (let start = 0; start === 0 || start < others.length; start += DELETED_AT_ONCE) {
+            const also = others.length ? others.slice(start, start + DELETED_AT_ONCE) : undefined;
+            const reply = await api.tool("delete_node", { node_id: target?.id ?? id, also });
+            // A caller who deletes each item of a list will come to these too.
+            for (const gone of reply.also_deleted ?? []) {
+                if (this.#deletedAlong.length >= DELETED_ALONG_MAX) this.#deletedAlong.shift();
+                this.#deletedAlong.push(`${this.project} ${gone}`);
+            }
         }
     }
 

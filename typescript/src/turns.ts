@@ -67,8 +67,9 @@ export async function behind(api: Api, { id, source, session_id, project = "" }:
     return found;
 }
 
-export async function remove(api: Api, id: string): Promise<void> {
-    await api.call(`/api/transcripts/${id}`, undefined, "DELETE").catch(ignoreMissing);
+/** Leaves the turn's answer, and the memories that were extracted from either. */
+export async function removeAlone(api: Api, id: string): Promise<void> {
+    await api.call(`/api/transcripts/${id}?alone=true`, undefined, "DELETE").catch(ignoreMissing);
 }
 
 /** The turns of a session in order, without their text. */

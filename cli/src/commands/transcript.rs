@@ -35,7 +35,7 @@ pub(crate) enum Verb {
         #[command(flatten)]
         common: Common,
     },
-    /// Delete a message and the evidence that quotes it. Memories stay.
+    /// Delete a message, with its answer and the memories that came only from them.
     Delete {
         /// Its ID, as printed by `list`.
         id: String,
@@ -122,7 +122,14 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
         Verb::Sweep { dry_run, common } => sweep(dry_run, &common),
         Verb::Delete { id, common } => {
             let reply = common.client.public()?.delete(&format!("{PATH}/{}", percent(&id)))?;
-            common.output.show(&reply, || format!("Deleted {}.\n", short_id(&id)))
+            common.output.show(&reply, || match reply["also_deleted"].as_array() {
+                Some(others) => format!(
+                    "Deleted {}, and {} more that came only from it.\n",
+                    short_id(&id),
+                    others.len()
+                ),
+                None => format!("Deleted {}.\n", short_id(&id)),
+            })
         }
     }
 }

@@ -1,5 +1,6 @@
 //! `waggle erase`: removes data from a tenant, then waits until it has left every node's files.
 
+mod records;
 mod scan;
 
 use std::collections::BTreeSet;
@@ -51,6 +52,12 @@ pub struct Args {
     /// Erase nothing; record that this memory has been reviewed and has no erased words. May be repeated.
     #[arg(long, group = "what", value_name = "ID", conflicts_with_all = ["dry_run", "project"])]
     reviewed: Vec<String>,
+    /// Erase nothing; list the erased texts that imports mask, by date and receipt.
+    #[arg(long, group = "what", conflicts_with_all = ["dry_run", "project"])]
+    records: bool,
+    /// Erase nothing; let imports store the erased text with this receipt again.
+    #[arg(long, group = "what", value_name = "RECEIPT", conflicts_with_all = ["dry_run", "project"])]
+    lift: Option<String>,
     /// A whole project or end user, with its name. With --session: only that conversation of it.
     #[arg(long, required_unless_present = "what", conflicts_with_all = ["memory", "author", "pattern", "stdin", "status"])]
     project: Option<String>,
@@ -87,6 +94,12 @@ pub fn run(args: &Args) -> Result<()> {
     let (mut report, tenant) = (json!({}), args.tenant_id.as_ref().map_or("", TenantId::as_str));
     if !args.reviewed.is_empty() {
         return mark_reviewed(&client, tenant, args);
+    }
+    if args.records {
+        return records::list(&client, tenant, args.output);
+    }
+    if let Some(receipt) = &args.lift {
+        return records::lift(&client, tenant, receipt, args.output);
     }
     let author = args
         .author
@@ -137,6 +150,7 @@ fn confirm(client: &Client, path: &str, selectors: &[Value], terminal: &Terminal
         scan(client, path, body, &mut preview)?;
     }
     print_error(format!("{}{}", findings(&preview), left_to_do(&preview)).trim_end());
+    records::verdict(&preview).iter().for_each(|line| print_error(line));
     if terminal.agrees("Erase this for good? [y/N] ") {
         return Ok(());
     }
@@ -369,6 +383,7 @@ pub(super) fn summary(report: &Value) -> String {
             "{subject} has left the tables, logs and snapshots of every node."
         ));
     }
+    lines.extend(records::verdict(report));
     lines.extend(pending_nodes(report));
     for peer in report["unconfirmed_peers"].as_array().into_iter().flatten() {
         if report["peers"].as_array().is_some_and(|peers| peers.contains(peer)) {

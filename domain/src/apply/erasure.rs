@@ -51,6 +51,7 @@ pub(super) fn apply_step(tx: &mut Transaction<'_>, step: &Step) -> Result<Outcom
                 tx.set_flag(RemovalFlag::Reviewed(*id, erased_at));
             }
         }
+        Step::KeepTexts(records) => super::erased_texts::keep(tx, records),
         Step::ConfirmScrub(erasures) => row.scrubbed = row.erasures.min(*erasures).max(row.scrubbed),
         Step::Configure {
             enabled,

@@ -99,13 +99,14 @@ pub fn erasures<E>(
             visit(key, Row::Removal(Box::new(RemovalRow::Erasure(record))))?;
         }
     }
-    let kinds: [fn([u8; 16]) -> TenantKey; 5] = [
+    let kinds: [fn([u8; 16]) -> TenantKey; 6] = [
         // First, because they decide what the others do.
         |id| TenantKey::Removal(RemovalKey::Record(ErasedId::from_bytes(id))),
         |id| TenantKey::Tombstone(MemoryId::from_bytes(id)),
         |id| TenantKey::Redirect(MemoryId::from_bytes(id)),
         |id| TenantKey::Erased(ErasedId::from_bytes(id)),
         |id| TenantKey::Removal(RemovalKey::Hidden(ErasedId::from_bytes(id))),
+        |id| TenantKey::Removal(RemovalKey::ErasedText(ErasedId::from_bytes(id))),
     ];
     for kind in kinds {
         let mut next = Some(kind([0; 16]));
@@ -224,6 +225,15 @@ pub fn replay(tables: &mut dyn Tables, now: Stamp, key: Key, row: Row) -> Replay
     };
     match place {
         TenantKey::Removal(RemovalKey::Record(id)) => replay_removal(tables, now, tenant, id, row),
+        TenantKey::Removal(RemovalKey::ErasedText(_)) => {
+            if let Row::Removal(row) = &row
+                && let RemovalRow::ErasedText(record) = **row
+                && rows.lacks_erased_text(&record)
+            {
+                change(tables, &tenant, now, &|tx| super::erased_texts::keep(tx, &[record]));
+            }
+            Replayed::Nothing
+        }
         TenantKey::Removal(RemovalKey::Hidden(_)) => {
             if let Row::Removal(row) = &row
                 && let RemovalRow::Hidden(hidden) = &**row

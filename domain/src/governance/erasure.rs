@@ -4,9 +4,11 @@
 pub mod literal;
 pub mod record;
 pub mod retention;
+pub mod text;
 
 use record::ErasureRecord;
 use retention::Spared;
+use text::ErasedText;
 
 use crate::base::id::{ErasedId, EvidenceId, Item, LinkId, MemoryId, Principal, TenantId, TurnId};
 use crate::base::statement::Statement;
@@ -27,6 +29,8 @@ pub enum Step {
     ConfirmScrub(u64),
     /// Records that an administrator has read these memories, and found no erased words in them. Needs format 10.
     MarkReviewed(Vec<MemoryId>),
+    /// Stores records of erased texts, or lifts them. Needs format 10.
+    KeepTexts(Vec<ErasedText>),
     /// Changes the retention policy. `None` keeps a setting.
     Configure {
         enabled: Option<bool>,
@@ -96,6 +100,8 @@ pub struct ErasedParts {
     pub is_in_heading: bool,
     /// The peers that had the section when this site stored this. It does not travel.
     pub holders: Vec<String>,
+    /// The record of the erased text, if masking by it leaves nothing of that text in the section. Needs format 10.
+    pub text: Option<ErasedId>,
 }
 
 impl ErasedParts {

@@ -153,6 +153,8 @@ pub enum RemovalKey {
     OrphanImported(u64),
     /// When the first import since then reached the end of a source's folder, by the digests of its project and of the source.
     FolderCompared(u64, u64),
+    /// The record of an erased text. From format 10.
+    ErasedText(ErasedId),
 }
 
 impl RemovalKey {
@@ -177,6 +179,7 @@ impl RemovalKey {
                 [&[16][..], &project.to_be_bytes(), &source.to_be_bytes()].concat()
             }
             Self::GuardsChanged => vec![17],
+            Self::ErasedText(id) => [&[20][..], &id.bytes()].concat(),
             Self::OrphanImported(project) => [&[18][..], &project.to_be_bytes()].concat(),
             Self::FolderCompared(project, source) => {
                 [&[19][..], &project.to_be_bytes(), &source.to_be_bytes()].concat()
@@ -219,6 +222,7 @@ impl RemovalKey {
             (15, 17) => Self::ErasedParts(id(1)?),
             (16, 17) => Self::FolderImported(number()?, u64::from_be_bytes(*bytes.last_chunk()?)),
             (17, 1) => Self::GuardsChanged,
+            (20, 17) => Self::ErasedText(id(1)?),
             (18, 9) => Self::OrphanImported(number()?),
             (19, 17) => Self::FolderCompared(number()?, u64::from_be_bytes(*bytes.last_chunk()?)),
             _ => return None,

@@ -14,3 +14,4 @@ pub mod review;
 pub mod search;
 mod sections;
 pub mod select;
+mod texts;

@@ -59,6 +59,8 @@ pub enum WatchChange {
     ChatRecorded,
     /// The request for this batch has been found, so it and the earlier ones are done.
     Joined(u64),
+    /// A chat was taken for the request behind this deleted item or private note, and was refused. Needs format 10.
+    ChatRefused(MemoryId),
 }
 
 /// What an agent has lately deleted or stored privately for one person or service. The exchange that asked for it arrives later.
@@ -82,7 +84,7 @@ impl Watches {
 pub struct Watch {
     pub at: Millis,
     pub subject: Watched,
-    /// No chat has been recorded since. Only release 0.6.0 reads this.
+    /// No chat has been refused for it, so a leader that lacks its quote may refuse one.
     pub awaits_chat: bool,
 }
 

@@ -12,6 +12,7 @@ use crate::graph::removal::RemovalKey;
 use crate::graph::transcript::storage::TurnChange;
 use crate::state::command::{Command, UpdateMemory};
 use crate::state::curation::NoteChange;
+use crate::state::forget::WatchChange;
 use crate::state::moving::Step;
 use crate::state::outcome::Rejection;
 use crate::state::recovery::{Difference, RecoveryStep};
@@ -23,7 +24,7 @@ impl Command {
     /// A command that gains a field must return the new format whenever that field is set: an older replica would drop it.
     pub fn min_format(&self) -> FormatVersion {
         match self {
-            Self::Erasure(erasure) if matches!(erasure.step, erasure::Step::MarkReviewed(_)) => FormatVersion::TENTH,
+            _ if is_of_format_10(self) => FormatVersion::TENTH,
             _ if is_of_format_9(self) => FormatVersion::NINTH,
             _ if is_of_format_8(self) => FormatVersion::EIGHTH,
             _ if has_extension(self) => FormatVersion::SIXTH,
@@ -91,6 +92,38 @@ impl Command {
             Self::RequeueVectors(_) => FormatVersion::SECOND,
             Self::SplitAlias(_) => FormatVersion::SECOND,
         }
+    }
+}
+
+/// Whether a command brings in a review, the record of an erased text, or the refusal of a chat.
+fn is_of_format_10(command: &Command) -> bool {
+    match command {
+        Command::Erasure(erasure) => match &erasure.step {
+            erasure::Step::MarkReviewed(_) | erasure::Step::KeepTexts(_) => true,
+            erasure::Step::Remove(targets) => targets
+                .iter()
+                .any(|one| matches!(one, erasure::Target::Parts(parts) if parts.text.is_some())),
+            _ => false,
+        },
+        Command::Federate(federate) => {
+            matches!(&federate.action, Action::MarkParts(all) if all.iter().any(|parts| parts.text.is_some()))
+        }
+        Command::Forget(forget) => matches!(forget.watch, Some((_, WatchChange::ChatRefused(_)))),
+        Command::Recovery(recovery) => match &recovery.step {
+            RecoveryStep::Stage(_, all) => all.iter().any(|one| match one {
+                Difference::Section(record) => record.parts.as_ref().is_some_and(|parts| parts.text.is_some()),
+                _ => false,
+            }),
+            _ => false,
+        },
+        Command::MoveStep(step) => match &step.step {
+            Step::Import(chunk) => chunk
+                .rows
+                .iter()
+                .any(|row| matches!(row.key, TenantKey::Removal(RemovalKey::ErasedText(_)))),
+            _ => false,
+        },
+        _ => false,
     }
 }
 

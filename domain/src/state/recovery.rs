@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use crate::base::id::{ErasedId, MemoryId, TenantId};
 use crate::base::time::Millis;
 use crate::governance::erasure::record::ErasureRecord;
+use crate::governance::erasure::text::ErasedText;
 use crate::graph::hidden::HiddenSpans;
 use crate::graph::memory::{Vector, Version};
 use crate::graph::record::Record;
@@ -135,6 +136,8 @@ pub struct RestorePage {
     pub searched_at: Millis,
     /// The projects of the memories that its links and versions belong to, which redaction needs.
     pub projects: BTreeMap<MemoryId, String>,
+    /// One page has the records of erased texts. For a copy, the tenant that was backed up adds its later ones.
+    pub erased_texts: Option<Vec<ErasedText>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -153,6 +156,7 @@ pub enum RemovalRow {
     Moved(crate::federation::Move),
     ErasedParts(ErasedParts),
     Time(Millis),
+    ErasedText(ErasedText),
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -5,6 +5,7 @@ use std::io::{Read, Seek};
 
 use serde_json::Value;
 use sha2::{Digest, Sha256};
+use waggle_domain::governance::erasure::text::ErasedText;
 use waggle_domain::graph::record::Record;
 
 use super::container::{Container, Lines, malformed, wrong};
@@ -106,6 +107,15 @@ impl<R: Read + Seek> Reader<R> {
     /// The tenant that the file was exported from; the content hash covers it. Empty if the file names none.
     pub fn tenant(&self) -> &str {
         self.manifest.text("tenant")
+    }
+
+    pub fn erased_texts(&self) -> Result<Vec<ErasedText>, ReadError> {
+        let Some(list) = self.manifest.value.get(OURS).and_then(|ours| ours.get("erased_texts")) else {
+            return Ok(Vec::new());
+        };
+        let shapes = serde_json::from_value(list.clone()).map_err(|error| json::why(&error));
+        let records = shapes.and_then(crate::shape::erased_text::from_shapes);
+        records.map_err(|why| malformed(MANIFEST, None, 0, &why))
     }
 
     /// Whether a trusted key signed this very content. `trusted` says which public keys count.

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use waggle_domain::base::kind::{Confidence, Relationship};
 use waggle_domain::base::scope::Scope;
+use waggle_domain::governance::erasure::text::ErasedText;
 use waggle_domain::graph::record::Record;
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, DateTime, ZipWriter};
@@ -37,6 +38,8 @@ pub struct Info {
     pub embedding_dim: u32,
     /// Also links that are weak and say relates_to only.
     pub include_low_confidence_edges: bool,
+    /// Only an administrator's export of everything has them.
+    pub erased_texts: Vec<ErasedText>,
 }
 
 /// How the lines are encrypted.
@@ -250,8 +253,12 @@ impl<'a, W: Read + Write + Seek> Writer<'a, W> {
             "tenant": self.info.tenant_id,
             "ui": {},
         });
-        if !self.redirects.is_empty() || !self.tombstones.is_empty() {
-            let ours = json!({"redirects": self.redirects, "tombstones": self.tombstones});
+        let erased_texts = crate::shape::erased_text::to_shapes(&self.info.erased_texts);
+        if !self.redirects.is_empty() || !self.tombstones.is_empty() || !erased_texts.is_empty() {
+            let mut ours = json!({"redirects": self.redirects, "tombstones": self.tombstones});
+            if !erased_texts.is_empty() {
+                ours["erased_texts"] = json!(erased_texts);
+            }
             if let Value::Object(members) = &mut manifest {
                 members.insert(crate::waggle::OURS.to_owned(), ours);
             }

@@ -7,7 +7,7 @@ use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::record::Record;
 
-use super::{FORMAT, Header, SECTIONS, ScopeShape, Summary, VERSION};
+use super::{ERASED_TEXTS, FORMAT, Header, SECTIONS, ScopeShape, Summary, VERSION};
 use crate::check::check;
 use crate::counts::Counts;
 use crate::error::{Dangling, Place, ReadError};
@@ -15,6 +15,7 @@ use crate::json::{self, Text};
 use crate::limits::{HEADER_BYTES_MAX, RECORD_BYTES_MAX};
 use crate::order::{Misplaced, Order};
 use crate::scanner::{Scanner, Trouble};
+use crate::shape::erased_text;
 use crate::shape::link::LinkShape;
 use crate::shape::memory::{MemoryShape, RedirectShape, TombstoneShape};
 use crate::shape::transcript::{SessionShape, TurnShape};
@@ -82,6 +83,7 @@ impl<R: Read> Reader<R> {
                 scope: Scope::default(),
                 embedding_model_id: String::new(),
                 rules_version: 0,
+                erased_texts: Vec::new(),
             },
             order: Order::default(),
             section: 0,
@@ -103,8 +105,24 @@ impl<R: Read> Reader<R> {
         };
         reader.header.embedding_model_id = reader.member("embedding_model_id")?;
         reader.header.rules_version = reader.member("rules_version")?;
-        reader.open_section()?;
+        let mut name: String = reader.value(SECTIONS[0])?;
+        if name == ERASED_TEXTS {
+            reader.read_erased_texts()?;
+            name = reader.value(SECTIONS[0])?;
+        }
+        reader.end_key(SECTIONS[0], &name)?;
+        reader.take(SECTIONS[0], b'[', "a list")?;
         Ok(reader)
+    }
+
+    fn read_erased_texts(&mut self) -> Result<(), ReadError> {
+        self.end_key(ERASED_TEXTS, ERASED_TEXTS)?;
+        let place = self.place(ERASED_TEXTS, None);
+        let read = self.scanner.value(erased_text::BYTES_MAX, "bytes of erased texts");
+        let json = read.map_err(|trouble| trouble.at(place.clone()))?;
+        let records = json::parse(json).and_then(erased_text::from_shapes);
+        self.header.erased_texts = records.map_err(|why| ReadError::Malformed { place, why })?;
+        self.take(ERASED_TEXTS, b',', "a comma after the member")
     }
 
     /// What stands before the records.
@@ -276,6 +294,10 @@ impl<R: Read> Reader<R> {
 
     fn key(&mut self, member: &'static str) -> Result<(), ReadError> {
         let found: String = self.value(member)?;
+        self.end_key(member, &found)
+    }
+
+    fn end_key(&mut self, member: &'static str, found: &str) -> Result<(), ReadError> {
         if found != member {
             return Err(self.malformed(member, format!("expected the member \"{member}\" here")));
         }

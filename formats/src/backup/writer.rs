@@ -6,7 +6,7 @@ use serde::Serialize;
 use sha2::{Digest, Sha256};
 use waggle_domain::graph::record::Record;
 
-use super::{FORMAT, Header, SECTIONS, ScopeShape, Summary, VERSION};
+use super::{ERASED_TEXTS, FORMAT, Header, SECTIONS, ScopeShape, Summary, VERSION};
 use crate::check::{check, name};
 use crate::error::WriteError;
 use crate::json::Text;
@@ -53,6 +53,12 @@ impl<W: Write> Writer<W> {
         writer.member("scope", &scope)?;
         writer.member("embedding_model_id", &header.embedding_model_id)?;
         writer.member("rules_version", &header.rules_version)?;
+        if !header.erased_texts.is_empty() {
+            let shapes = shape::erased_text::to_shapes(&header.erased_texts);
+            writer.put(format!("\"{ERASED_TEXTS}\":").as_bytes())?;
+            writer.put(&serde_json::to_vec(&shapes)?)?;
+            writer.put(b",\n")?;
+        }
         writer.open_section()?;
         Ok(writer)
     }

@@ -3,13 +3,16 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use serde_json::Value;
+use waggle_domain::base::time::Millis;
 use waggle_domain::governance::projects::PolicyView;
 use waggle_domain::governance::redaction::{self, Action, CREDENTIALS, NAME_BYTES_MAX};
 
 use super::PLACEHOLDER_PREFIX;
 use super::edits::Edits;
+use super::erased::{self, ErasedTexts};
 use super::rules::Rule;
 use crate::foreign::private_ranges;
 use crate::json;
@@ -58,6 +61,8 @@ pub struct Pass<'a> {
     counts: BTreeMap<(&'a str, Action), u64>,
     matches: usize,
     masked: usize,
+    /// With the time from which erasures count.
+    erased: Option<(Arc<ErasedTexts>, Millis)>,
 }
 
 impl<'a> Pass<'a> {
@@ -73,6 +78,7 @@ impl<'a> Pass<'a> {
             counts: BTreeMap::new(),
             matches: 0,
             masked: 0,
+            erased: None,
         }
     }
 
@@ -82,6 +88,11 @@ impl<'a> Pass<'a> {
             enforces: false,
             ..Self::new(view, Texts::Shown, &never)
         }
+    }
+
+    /// From now on, the pass also masks the texts that were erased at or after `since`.
+    pub fn mask_erased(&mut self, texts: &Arc<ErasedTexts>, since: Millis) {
+        self.erased = (!texts.is_empty()).then(|| (Arc::clone(texts), since));
     }
 
     /// Matches so far, by rule name and action.
@@ -101,7 +112,7 @@ impl<'a> Pass<'a> {
 
     /// Whether any rule applies to a project. Compiles nothing.
     pub fn covers(&self, project: &str) -> bool {
-        !self.entries(project).is_empty()
+        self.erased.is_some() || !self.entries(project).is_empty()
     }
 
     fn entries(&self, project: &str) -> Vec<(Action, &'a str)> {
@@ -246,6 +257,16 @@ impl<'a> Pass<'a> {
                 }
             }
         }
+        if let Some((texts, since)) = &self.erased {
+            let is_kept = |range: &Range<usize>| !is_inside(&placeholders, range) && !is_inside(&private, range);
+            for range in texts.find(text, *since, is_kept) {
+                self.matches += 1;
+                matches.push((range, Some(erased::RULE)));
+            }
+            if self.matches > MATCHES_MAX {
+                return Err(Error::TooManyMatches);
+            }
+        }
         matches.sort_by_key(|(range, _)| range.start);
         matches.dedup_by(|(next, _), (kept, _)| {
             let overlaps = next.start < kept.end;
@@ -269,7 +290,7 @@ fn placeholders(rules: &[Rule<'_>], text: &str) -> Vec<Range<usize>> {
         let rest = text.get(name_start..)?;
         let length = rest.bytes().take(NAME_BYTES_MAX + 1).position(|byte| byte == b']')?;
         let name = rest.get(..length)?;
-        let is_known = rules.iter().any(|rule| rule.name == name);
+        let is_known = name == erased::RULE || rules.iter().any(|rule| rule.name == name);
         is_known.then_some(start..name_start + length + 1)
     };
     text.match_indices(PLACEHOLDER_PREFIX)

@@ -6,6 +6,7 @@ pub(crate) mod delete_tenant;
 pub(crate) mod edit_projects;
 pub(crate) mod end_user_notes;
 pub(crate) mod erase;
+pub(crate) mod erased_texts;
 pub(crate) mod finalize_upgrade;
 pub(crate) mod get_cluster;
 pub(crate) mod keys;

@@ -51,12 +51,7 @@ pub(super) static DELETE_NODE: AgentTool = AgentTool {
     description: "Delete a memory, or a turn with its exchange. Always give reason and request. If something has only changed, use \
                   store_node with supersedes.",
     fields: &["node_id", "also", "reason", "request"],
-    confirmation: Some(
-        |fields| match fields["receipt"].is_null() && fields["report"].is_null() {
-            true => "Deleted the turn. Memories that came from it stay: search again, and delete those too.".to_owned(),
-            false => format!("Deleted {}.", handle(&fields["id"])),
-        },
-    ),
+    confirmation: Some(|fields| format!("Deleted {}.", handle(&fields["id"]))),
 };
 
 pub(super) static MEMORY_REPLAY: AgentTool = AgentTool {

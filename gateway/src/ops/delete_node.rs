@@ -4,7 +4,7 @@ use super::quote::Quote;
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct DeleteNode {
     node_id: Id,
-    /// With a reason: further memories and turns
+    /// Further memories and turns, which one undo restores with it
     #[schemars(extend("x-hidden" = true))]
     also: Option<List<Id, IDS_PER_CALL_MAX>>,
     /// asked_to_forget if the user wants it unsaid or kept from others. wrong_or_outdated if it is only stale, false or a duplicate,
@@ -34,6 +34,10 @@ output! {
         deleted_edges: u32,
         turns_kept: u32,
         receipt?: String,
+        /// The other memories and turns that went.
+        also_deleted?: Vec<String>,
+        /// If it was a turn, or had `also` or a reason: the batch of the trash that restores all.
+        batch?: Option<u64>,
         /// With a reason or a request: what else went, and what still says it.
         report?: Vec<String>,
     }
@@ -42,18 +46,14 @@ output! {
 impl Operation for DeleteNode {
     type Output = DeletedNode;
     const TITLE: &str = "Delete a memory";
-    const DESCRIPTION: &str = "Delete a memory and its history. update_node retires it instead.";
+    const DESCRIPTION: &str = "Delete a memory, or a turn with its answer. update_node retires.";
     const EFFECT: Effect = Effect::Destructive;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let also = self.also.map(|list| list.0).unwrap_or_default();
         let quote = self.request.map(|quote| quote.0).unwrap_or_default();
-        // A program that gives no reason deletes only what it names.
+        // A program that gives no reason has no other conversation searched.
         let forgets = cx.call.is_agent || self.reason.is_some() || !quote.is_empty();
-        if !also.is_empty() && !forgets {
-            let what = "field 'also' needs a reason; give one, or delete each memory with a call of its own";
-            return Err(Fault::validation("also", what));
-        }
         if forgets && self.expected_version.is_some() {
             let what = "a deletion with a reason takes no 'expected_version'; leave one of them out";
             return Err(Fault::validation("expected_version", what));
@@ -81,6 +81,8 @@ impl Operation for DeleteNode {
             deleted_edges: reply.deleted_links,
             turns_kept: reply.turns_kept,
             receipt: reply.receipt,
+            also_deleted: ids(&reply.also_deleted),
+            batch: reply.batch,
         }))
     }
 }

@@ -28,8 +28,8 @@ pub(super) struct Handoff {
     tool_boundary_splits_blocks: bool,
     /// The messages are a coding client's episodes: extract only what a user plainly stated
     episodes: bool,
-    /// The position of the first message in its session
-    first_position: Int<0, { u32::MAX as usize }, 0>,
+    /// For an import of a log, in which erased texts are masked: the position of the first message in its session
+    first_position: Option<Int<0, { u32::MAX as usize }>>,
 }
 
 output! {
@@ -104,7 +104,7 @@ impl Operation for Handoff {
                 session_id: scope.session_id.clone(),
             }),
             messages: messages.into_iter().map(to_wire).collect(),
-            first_position: self.first_position.0.into(),
+            first_position: self.first_position.as_ref().map_or(0, |position| position.0.into()),
             tool_boundary_splits_blocks: self.tool_boundary_splits_blocks,
             dry_run: self.dry_run,
             episodes: self.episodes,
@@ -114,7 +114,8 @@ impl Operation for Handoff {
         let judged = Box::pin(hooked::judge(cx, &mut request)).await?;
         // Messages are deduplicated by content, so each request has an id of its own and the time after its upload.
         let deadline = tokio::time::Instant::now() + cx.app.limits.call_time_default();
-        let call = crate::route::Call::new(uuid::Uuid::now_v7().to_string(), 0, deadline, !self.dry_run);
+        let mut call = crate::route::Call::new(uuid::Uuid::now_v7().to_string(), 0, deadline, !self.dry_run);
+        call.is_import = self.first_position.is_some();
         let attempt = |_: &wire::CallContext, left: Duration| wire::HandoffRequest {
             time_ms: left.saturating_sub(MARGIN).as_millis() as u64,
             ..request.clone()

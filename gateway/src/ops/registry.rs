@@ -181,6 +181,8 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<erase::GetErasure>("get_erasure", ADMIN_READ).for_laptops().at("GET /api/admin/erasures"),
         op::<erase::ListToReview>("list_erasure_review", ADMIN_READ).for_laptops().at("GET /api/admin/erasures/review"),
         op::<erase::MarkReviewed>("mark_reviewed", ADMIN_WRITE).for_laptops().at("POST /api/admin/erasures/review"),
+        op::<erased_texts::ListErasedTexts>("list_erased_texts", ADMIN_READ).for_laptops().at("GET /api/admin/erasures/texts"),
+        op::<erased_texts::LiftErasedText>("lift_erased_text", ADMIN_WRITE).for_laptops().at("DELETE /api/admin/erasures/texts/{receipt}"),
         op::<retention::GetRetention>("get_retention", ADMIN_READ).at("GET /api/admin/retention"),
         op::<retention::SetRetention>("set_retention", ADMIN_WRITE).at("PUT /api/admin/retention").at("PATCH /api/admin/retention"),
         op::<retention::PruneRetention>("prune_retention", ADMIN_WRITE).at("POST /api/admin/retention/prune"),

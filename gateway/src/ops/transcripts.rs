@@ -82,6 +82,8 @@ pub(super) struct SweepTranscripts {
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct DeleteTranscript {
     transcript_id: Id,
+    /// Keep its answer and the memories that were extracted from it
+    alone: bool,
 }
 
 output! {
@@ -147,6 +149,8 @@ output! {
     pub(super) struct DeletedTranscript {
         transcript_id: String,
         deleted: bool,
+        /// The turns and memories that went with it.
+        also_deleted?: Vec<String>,
     }
 
     /// Counts are the tenant's; settings are those of `namespace`.
@@ -384,20 +388,24 @@ impl Operation for SweepTranscripts {
 impl Operation for DeleteTranscript {
     type Output = DeletedTranscript;
     const TITLE: &str = "Delete a turn";
-    const DESCRIPTION: &str = "Delete one turn and the evidence that quotes it. Memories stay, except curated ones.";
+    const DESCRIPTION: &str =
+        "Delete a turn with what came only from it: its answer, and the memories extracted from both.";
     const EFFECT: Effect = Effect::Destructive;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let delete = request::Delete {
             transcript_id: self.transcript_id.to_vec(),
+            alone: self.alone,
         };
         let transcript_id = id(&delete.transcript_id);
-        if manage(cx, Action::Delete(delete)).await?.transcripts.is_empty() {
+        let reply = manage(cx, Action::Delete(delete)).await?;
+        if reply.transcripts.is_empty() {
             return Err(Fault::new("not_found", format!("no transcript '{transcript_id}'")));
         }
         Ok(Reply::from(DeletedTranscript {
             transcript_id,
             deleted: true,
+            also_deleted: ids(&reply.also_deleted),
         }))
     }
 }

@@ -98,6 +98,7 @@ tenant_rpcs! {
     ErasureServiceClient {
         erase(EraseRequest) -> EraseReply;
         erasure_status(ErasureStatusRequest) -> ErasureStatusReply;
+        erased_texts(ErasedTextsRequest) -> ErasedTextsReply;
         retention(RetentionRequest) -> RetentionReply;
         restore_tenant(RestoreTenantRequest) -> RestoreTenantReply;
         trash(TrashRequest) -> TrashReply;

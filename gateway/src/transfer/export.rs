@@ -10,10 +10,11 @@ use tonic::{Request, Streaming};
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::KeyScopes;
+use waggle_domain::governance::erasure::text::ErasedText;
 use waggle_domain::graph::record::{MemoryRecord, Record};
 use waggle_formats::error::WriteError;
 use waggle_formats::{abhi, backup, graphml};
-use waggle_proto::log::decode_record;
+use waggle_proto::log::{decode_erased_texts, decode_record};
 use waggle_proto::wire::{ExportHead, ExportPage, ExportRequest, ExportSelection};
 
 use super::description::{Description, Format, SecretsPolicy};
@@ -137,6 +138,13 @@ impl Incoming {
         &self.read_at
     }
 
+    fn erased_texts(&self) -> Result<Vec<ErasedText>, Fault> {
+        decode_erased_texts(&self.head.erased_texts).map_err(|error| {
+            tracing::error!(%error, "a node sent erased texts that cannot be read");
+            Fault::internal()
+        })
+    }
+
     /// The next record, whole. Blocks.
     pub(super) fn next(&mut self) -> Result<Option<Record>, Fault> {
         loop {
@@ -238,6 +246,7 @@ impl Writing<'_> {
             scope: self.scope(),
             embedding_model_id: incoming.head.embedding_model.clone(),
             rules_version: incoming.head.rules_version,
+            erased_texts: incoming.erased_texts()?,
         };
         let mut writer = backup::Writer::new(out, &header).map_err(|error| fault_of(&error))?;
         while let Some(record) = incoming.next()? {
@@ -266,6 +275,7 @@ impl Writing<'_> {
             embedding_model_id: incoming.head.embedding_model.clone(),
             embedding_dim: 0,
             include_low_confidence_edges: self.export.weak_links,
+            erased_texts: incoming.erased_texts()?,
         };
         let mut writer = abhi::Writer::new(&mut scratch, info, None).map_err(|error| fault_of(&error))?;
         while let Some(record) = incoming.next()? {

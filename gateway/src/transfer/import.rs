@@ -11,12 +11,13 @@ use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Request;
 use waggle_domain::cluster::meta::KeyScopes;
+use waggle_domain::governance::erasure::text::ErasedText;
 use waggle_domain::governance::repositories::is_shared_name;
 use waggle_domain::graph::record::Record;
 use waggle_formats::abhi::{self, Importer, Loss};
 use waggle_formats::error::ReadError;
 use waggle_formats::{backup, waggle_json};
-use waggle_proto::log::encode_record;
+use waggle_proto::log::{encode_erased_texts, encode_record};
 use waggle_proto::wire::import_head::Strategy;
 use waggle_proto::wire::{ImportHead, ImportPart, ImportReply};
 
@@ -104,6 +105,7 @@ const FILE_PROJECTS_MAX: usize = 50_000;
 struct Verified {
     format: FileFormat,
     is_ours: bool,
+    erased_texts: Vec<ErasedText>,
     hash_verified: bool,
     dangling_dropped: u64,
     losses: Vec<Loss>,
@@ -136,7 +138,13 @@ pub(crate) async fn run(app: &Arc<App>, caller: &Caller, call: &Call, import: &I
         return Err(Fault::validation("content", why));
     }
     let is_admin = caller.scopes.contains(KeyScopes::ADMIN_WRITE);
+    // A record masks its text in every project, so not everybody may add one. The file's pages would be unprotected without them.
+    if !verified.erased_texts.is_empty() && !is_admin && !verified.is_ours {
+        let what = "the file has another cluster's records of erased texts, which only an administrator can import";
+        return Err(Fault::new("authorization_failed", what));
+    }
     let head = ImportHead {
+        erased_texts: encode_erased_texts(&verified.erased_texts),
         projects: projects.into_iter().collect(),
         context: None,
         strategy: import.strategy.into(),
@@ -212,6 +220,7 @@ fn verify(app: &App, import: &Import, tenant: &str, see: &mut dyn FnMut(&Record)
             Ok(Verified {
                 format,
                 is_ours: summary.is_signed_by(|key| signing.vouches_for(key, &header.tenant_id, tenant)),
+                erased_texts: header.erased_texts,
                 hash_verified: true,
                 dangling_dropped: summary.dangling_dropped,
                 losses: Vec::new(),
@@ -228,6 +237,7 @@ fn verify(app: &App, import: &Import, tenant: &str, see: &mut dyn FnMut(&Record)
             Ok(Verified {
                 format,
                 is_ours,
+                erased_texts: reader.erased_texts()?,
                 hash_verified: true,
                 dangling_dropped: report.changes.dangling_dropped,
                 losses: report.losses,
@@ -243,6 +253,7 @@ fn verify(app: &App, import: &Import, tenant: &str, see: &mut dyn FnMut(&Record)
             Ok(Verified {
                 format,
                 is_ours: false,
+                erased_texts: Vec::new(),
                 hash_verified: false,
                 dangling_dropped: report.changes.dangling_dropped,
                 losses: report.losses,

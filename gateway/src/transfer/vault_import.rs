@@ -219,6 +219,7 @@ impl Steps<'_> {
         Call {
             request_id: format!("{whole}/{:016x}", self.step),
             fingerprint: self.step,
+            is_import: true,
             ..self.call.clone()
         }
     }

@@ -106,6 +106,7 @@ impl TransferService for Shared {
         });
         if let Some(first) = pages.first_mut() {
             first.head = Some(ExportHead {
+                erased_texts: Vec::new(),
                 read_at: Some(ReadPoint::default()),
                 embedding_model: "model".to_owned(),
                 rules_version: 1,

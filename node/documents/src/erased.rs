@@ -1,4 +1,5 @@
-//! Keeps text out that somebody has erased and that the file still has.
+//! Keeps text out that somebody has deleted or erased, and that the file still has. A text that is on record needs none of this, because
+//! it is masked before a page is planned.
 //!
 //! An erased section keeps its row, which has the digests of its units but no text. An erasure by text also flags each sentence, heading
 //! and tag that had the text, for the whole project. A unit that matches either is *withheld*: it belongs to no section, and is not stored.
@@ -13,7 +14,7 @@ use waggle_formats::vault::documents::units::{Units, heading_of, short_words, te
 use crate::import::Import;
 use crate::matching::Matching;
 use crate::report::{Notice, NoticeKind, PageReport};
-use crate::stored::{Correction, StoredSection};
+use crate::stored::{Correction, StoredSection, removal_by_person};
 
 impl Import<'_> {
     /// Whether the project has ever had a document.
@@ -25,7 +26,7 @@ impl Import<'_> {
     /// Whether an import of this page into a new source would leave anything out. The file must then not be stored as one note.
     pub fn has_erased_text(&self, page: &Page) -> bool {
         let units = Units::of(page);
-        let mut matching = Matching::new(&units, Vec::new());
+        let mut matching = Matching::new(&units, page, Vec::new());
         let report = &mut PageReport::default();
         self.withhold_under_erased_headings(page, &mut matching, report);
         self.add_erased_elsewhere(page, &mut matching);
@@ -88,8 +89,9 @@ impl Import<'_> {
         );
         for index in matching.unsettled() {
             let stored = &matching.stored[index];
-            // In a named source, a changed file overrules a deletion. An import without a name overrules nobody.
-            let stays_deleted = stored.correction == Some(Correction::Deleted) && !self.source.is_named();
+            // Retention takes a corrected section without a deletion. A named source's changed file overrules that.
+            let is_overruled = self.source.is_named() && removal_by_person(self.rows, stored.id).is_none();
+            let stays_deleted = stored.is_deleted() && !is_overruled && !matching.ends_deletions;
             if stored.correction != Some(Correction::Erased) && !stays_deleted {
                 continue;
             }
@@ -99,14 +101,18 @@ impl Import<'_> {
                 units.len() == stored.digests.len() && stored.digests.iter().all(|digest| matching.has(*digest));
             // A peer may have erased the section and stored its harmless sentences again. That peer had the flags, so those sentences stay.
             units.retain(|unit| !still_stored.contains(&text_digest(matching.units.all[*unit].digest)));
-            if !units.is_empty() && (is_whole || !self.rows.has_flag(RemovalFlag::SectionSearched(id))) {
+            if !units.is_empty() && (is_whole || stays_deleted || !self.rows.has_flag(RemovalFlag::SectionSearched(id)))
+            {
                 matching.withhold(&units);
                 report.notices.push(Notice::new(NoticeKind::Withheld, Some(id)));
             }
         }
         let units = matching.units;
         let mut marked = matching.free();
-        marked.retain(|unit| self.is_unit_marked(units, *unit));
+        marked.retain(|unit| {
+            let mut unmasked = matching.unmasked_of(*unit);
+            self.is_unit_marked(units, *unit) || unmasked.any(|digest| self.are_words_marked(digests::words_in(digest)))
+        });
         withhold_marked(&marked, matching, report);
     }
 

@@ -26,14 +26,26 @@ pub enum Release {
     Administrator,
 }
 
+/// Whether a release stores a sentence that somebody has deleted.
+fn has_deleted_text(matching: &Matching<'_>) -> bool {
+    let mut deleted = matching.stored.iter().filter(|stored| stored.is_deleted());
+    deleted.any(|stored| !matching.remains_of(&stored.digests).is_empty())
+}
+
 impl Import<'_> {
     /// Notes in the report whether the page waits. The error refuses a release.
     pub(crate) fn hold(&self, page: &Page, matching: &Matching<'_>, report: &mut PageReport) -> Result<(), String> {
         let lost = Vec::from_iter(self.lost_by_reader(page, matching));
         let may_be_erased = self.may_reword_erased_text(page, matching);
-        if lost.is_empty() && !may_be_erased {
+        let reason = if !lost.is_empty() {
+            HoldReason::OtherReader
+        } else if may_be_erased {
+            HoldReason::MayBeErased
+        } else if matching.ends_deletions && has_deleted_text(matching) {
+            HoldReason::Deleted
+        } else {
             return Ok(());
-        }
+        };
         // No administrator can import into personal memory, so its owner decides.
         let is_personal = person_of(&self.project).is_some();
         let needs_administrator = !is_personal && (may_be_erased || lost.iter().any(|stored| stored.is_guard()));
@@ -44,11 +56,7 @@ impl Import<'_> {
         let free = matching.free();
         let parts = free.chunk_by(|a, b| units.all[*a].part == units.all[*b].part);
         let held = Held {
-            reason: if lost.is_empty() {
-                HoldReason::MayBeErased
-            } else {
-                HoldReason::OtherReader
-            },
+            reason,
             needs_administrator,
             text: Vec::from_iter(parts.map(|run| units.content(run))).join("\n\n"),
             is_released: self.release != Release::Nobody,

@@ -15,7 +15,7 @@ use waggle_formats::vault::documents::{Page, Source};
 use crate::guards::Guards;
 use crate::held::Release;
 use crate::matching::Matching;
-use crate::report::{Held, MovedSection, PagePlan, PageReport};
+use crate::report::{Held, MovedSection, Notice, NoticeKind, PagePlan, PageReport};
 use crate::stored::{Correction, StoredSection};
 use crate::takeover::{self, Takeover};
 use crate::writes;
@@ -140,6 +140,21 @@ impl<'a> Import<'a> {
     /// Compares one file with what is stored of it, in the four steps of the design note, and returns the commands that make them agree.
     /// The error says why nothing of the page can be stored.
     pub fn plan(&mut self, page: &Page) -> Result<PagePlan, String> {
+        if self.release == Release::Nobody {
+            return self.plan_page(page, false);
+        }
+        // Whoever releases a page that waits has judged its new text, and not what somebody deleted. That takes a release of its own.
+        let (claimed, overruled) = (self.claimed.clone(), self.overruled.clone());
+        let plan = self.plan_page(page, false)?;
+        let is_withheld = |notice: &Notice| notice.kind == NoticeKind::Withheld;
+        if plan.report.held.is_some() || !plan.report.notices.iter().any(is_withheld) {
+            return Ok(plan);
+        }
+        (self.claimed, self.overruled) = (claimed, overruled);
+        self.plan_page(page, true)
+    }
+
+    fn plan_page(&mut self, page: &Page, ends_deletions: bool) -> Result<PagePlan, String> {
         let units = Units::of(page);
         let key = self.source.page_of(&page.file);
         let mut report = PageReport {
@@ -148,7 +163,8 @@ impl<'a> Import<'a> {
         };
 
         // Load the stored sections. A page that has none may continue a page under another path, or an import without a source.
-        let mut sections = Matching::new(&units, self.stored_sections(self.source.digest(), key));
+        let mut sections = Matching::new(&units, page, self.stored_sections(self.source.digest(), key));
+        sections.ends_deletions = ends_deletions;
         let takeover = Takeover::begin(self, page, &mut sections, &mut report)?;
         self.follow_rename(&mut sections, &mut report);
         takeover.follow_rename(self, page, &mut sections, &mut report);

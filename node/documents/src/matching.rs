@@ -8,6 +8,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_domain::graph::section::SectionLocation;
+use waggle_formats::vault::documents::Page;
 use waggle_formats::vault::documents::units::{Units, spellings, text_digest};
 
 use crate::stored::{Correction, StoredSection};
@@ -38,24 +39,34 @@ pub(crate) struct Matching<'a> {
     pub(crate) slots: Vec<Slot>,
     /// The units with an erasure's mark that no guard of this page has, in their order.
     pub(crate) held: Vec<usize>,
+    /// The page is released, so the sentences of its deleted sections count as new text.
+    pub(crate) ends_deletions: bool,
+    /// The short and long digests that each masked unit has in the file.
+    unmasked: BTreeMap<usize, Vec<(u64, u128)>>,
     /// The stored sections that have a slot, or need none.
     settled: BTreeSet<usize>,
     uses: Vec<Use>,
-    /// The units by the digest of their text.
+    /// The units by the digest of their text. A masked one is also under its text in the file, or masking would bring a deleted sentence back.
     by_text: BTreeMap<u128, Vec<usize>>,
 }
 
 impl<'a> Matching<'a> {
-    pub(crate) fn new(units: &'a Units, stored: Vec<StoredSection>) -> Self {
+    pub(crate) fn new(units: &'a Units, page: &Page, stored: Vec<StoredSection>) -> Self {
+        let unmasked = page.unmasked_of(units);
         let mut by_text = BTreeMap::<_, Vec<_>>::new();
         for (number, unit) in units.all.iter().enumerate() {
             by_text.entry(text_digest(unit.digest)).or_default().push(number);
+            for (_, digest) in unmasked.get(&number).into_iter().flatten() {
+                by_text.entry(text_digest(*digest)).or_default().push(number);
+            }
         }
         let mut matching = Self {
             units,
             stored: Vec::new(),
             slots: Vec::new(),
             held: Vec::new(),
+            ends_deletions: false,
+            unmasked,
             settled: BTreeSet::new(),
             uses: vec![Use::Free; units.all.len()],
             by_text,
@@ -77,7 +88,22 @@ impl<'a> Matching<'a> {
         if known.len() == place.units.len() {
             return known.to_vec();
         }
-        self.units.lengthen(place)
+        let mut digests = self.units.lengthen(place);
+        for (digest, short) in digests.iter_mut().zip(&place.units) {
+            if let Some((_, long)) = self.unmasked.values().flatten().find(|(own, _)| own == short) {
+                *digest = *long;
+            }
+        }
+        digests
+    }
+
+    /// The long digests that a unit had before it was masked.
+    pub(crate) fn unmasked_of(&self, unit: usize) -> impl Iterator<Item = u128> {
+        self.unmasked
+            .get(&unit)
+            .into_iter()
+            .flatten()
+            .map(|(_, digest)| *digest)
     }
 
     /// Whether every stored section is only a row, or there is none.
@@ -94,7 +120,7 @@ impl<'a> Matching<'a> {
     }
 
     pub(crate) fn distinct_units(&self) -> usize {
-        self.by_text.len()
+        BTreeSet::from_iter(self.units.all.iter().map(|unit| text_digest(unit.digest))).len()
     }
 
     /// Whether the page has a unit with this text.
@@ -157,14 +183,17 @@ impl<'a> Matching<'a> {
     pub(crate) fn match_unchanged(&mut self) {
         let mut waiting = self.unsettled();
         waiting.retain(|index| {
-            !self.stored[*index].is_of_format_7 && self.stored[*index].correction != Some(Correction::Held)
+            let stored = &self.stored[*index];
+            let is_released = self.ends_deletions && stored.is_deleted();
+            !stored.is_of_format_7 && stored.correction != Some(Correction::Held) && !is_released
         });
         // Two stored sections can have the same text: one was merged into its twin, or a peer erased one and stored a clean copy. The
-        // live one must get the text, so merged and erased sections choose last.
+        // live one must get the text, so merged and erased sections choose last. So does a deleted one whose text was stored again.
         waiting.sort_by_key(|index| {
             let stored = &self.stored[*index];
             (
-                matches!(stored.correction, Some(Correction::Merged | Correction::Erased)),
+                matches!(stored.correction, Some(Correction::Merged | Correction::Erased))
+                    || (stored.is_deleted() && stored.is_rewritten()),
                 stored.place.position,
                 stored.id,
             )

@@ -64,7 +64,7 @@ pub fn plan_page(imports: &mut [Import<'_>], page: &Page) -> Result<PagePlan, St
         let dropped = writes::plan(
             other,
             page,
-            &Matching::new(&nothing, stored),
+            &Matching::new(&nothing, page, stored),
             &[],
             PageReport::default(),
         );

@@ -74,6 +74,8 @@ pub enum HoldReason {
     MayBeErased,
     /// Corrections could not be found in what another converter made of the file.
     OtherReader,
+    /// Somebody has deleted the text. Only a release reports this, because no page waits for it.
+    Deleted,
 }
 
 impl HoldReason {
@@ -81,6 +83,7 @@ impl HoldReason {
         match self {
             Self::MayBeErased => "may_be_erased",
             Self::OtherReader => "other_reader",
+            Self::Deleted => "deleted",
         }
     }
 }
@@ -103,7 +106,7 @@ impl Held {
 
     pub(crate) fn warning(&self) -> String {
         let what = match self.reason {
-            HoldReason::MayBeErased => {
+            HoldReason::MayBeErased | HoldReason::Deleted => {
                 "the page is held and stays as it is, because its new text may be what somebody has erased. If that has moved to another file, erase it again"
             }
             HoldReason::OtherReader => {

@@ -64,11 +64,13 @@ impl StoredSection {
         let last = rows.follow(id);
         let is_rewritten = row.presence == Presence::RemovedAndRewritten;
         // Its heading had the erased text, and so may the one that replaces it.
-        let had_erased_heading = || rows.erased_parts(last).is_some_and(|parts| parts.is_in_heading);
+        let had_erased_heading =
+            || rows.erased_parts(last).is_some_and(|parts| parts.is_in_heading) && !rows.is_erased_on_record(last);
         stored.correction = match removal_by_person(rows, id) {
             Some(Correction::Erased) => Some(Correction::Erased),
             None if had_erased_heading() => Some(Correction::Held),
-            // The file has changed this text since its deletion. In a named source, that has ended the deletion.
+            Some(Correction::Deleted) => Some(Correction::Deleted),
+            // The file has changed this text since an import or retention removed it. In a named source, that leaves nothing to keep out.
             _ if is_rewritten && (row.is_named || rows.memory(last).is_some()) => return None,
             _ if is_rewritten || row.presence == Presence::Withheld => Some(Correction::Deleted),
             None if last != id && rows.memory(last).is_some() => Some(Correction::Merged),
@@ -124,6 +126,11 @@ impl StoredSection {
         !self.is_plain() && !self.is_rewritten() && !self.is_guard()
     }
 
+    /// Whether somebody has deleted it, so that its sentences stay out of its page.
+    pub(crate) fn is_deleted(&self) -> bool {
+        self.correction == Some(Correction::Deleted)
+    }
+
     /// Whether its text was erased, or may have been.
     pub(crate) fn is_guard(&self) -> bool {
         matches!(self.correction, Some(Correction::Erased | Correction::Held))
@@ -148,10 +155,14 @@ pub(crate) fn is_pinned(memory: &Memory) -> bool {
     memory.attributes().placement() == Placement::Pinned
 }
 
-/// Whether somebody has deleted or erased a memory. A clear and an import remove memories too, but set neither flag.
+/// Whether somebody has deleted or erased a memory. A clear and an import remove memories too, but set neither flag. An erasure whose
+/// text is on record does not count either, because the file's section may return with that text masked.
 pub(crate) fn removal_by_person(rows: TenantRows<'_>, id: MemoryId) -> Option<Correction> {
     let last = rows.follow(id);
-    if rows.has_flag(RemovalFlag::erased(last)) && !rows.has_flag(RemovalFlag::OnlyHistoryErased(last)) {
+    if rows.has_flag(RemovalFlag::erased(last))
+        && !rows.has_flag(RemovalFlag::OnlyHistoryErased(last))
+        && !rows.is_erased_on_record(last)
+    {
         Some(Correction::Erased)
     } else {
         rows.has_flag(RemovalFlag::Deleted(last)).then_some(Correction::Deleted)

@@ -160,12 +160,16 @@ pub(crate) fn plan(
         let present = matching.units.short_digests(&slot.units);
         // A new redaction rule is no change of the file, so it ends no correction.
         let is_only_masked = || {
-            let is_in_file = page.unmasked.windows(imported.len().max(1)).any(|run| run == imported);
+            let unmasked = Vec::from_iter(page.unmasked.iter().map(|(short, _)| *short));
+            let is_in_file = unmasked.windows(imported.len().max(1)).any(|run| run == imported);
             is_in_file
                 && present
                     .iter()
-                    .all(|unit| imported.contains(unit) || !page.unmasked.contains(unit))
+                    .all(|unit| imported.contains(unit) || !unmasked.contains(unit))
         };
+        if matching.ends_deletions && stored.is_deleted() {
+            return false;
+        }
         stored.digests == matching.units.digests(&slot.units) || (stored.correction.is_some() && is_only_masked())
     };
     let dropped = Vec::from_iter(matching.unsettled().into_iter().map(|index| &matching.stored[index]));

@@ -189,7 +189,7 @@ impl World {
 
     /// `imports` has the cases in which a file changes a section and does not win.
     fn may_overrule(&self, correction: Correction) -> bool {
-        self.shard.source.is_named() && correction != Correction::Erase
+        self.shard.source.is_named() && !matches!(correction, Correction::Erase | Correction::Delete)
     }
 
     fn correct(&mut self, correction: Correction, section: Index) {

@@ -184,16 +184,47 @@ fn an_erased_section_stays_out_with_other_emphasis_punctuation_or_case() {
 }
 
 #[test]
-fn the_report_names_a_deletion_and_a_pin_that_end_with_their_sections() {
+fn the_unchanged_sentences_of_a_deleted_section_stay_out_until_a_release() {
+    for source in ["wiki", ""] {
+        let page = |day: &str| format!("# News\nDmitri is leaving. The stocktake is on {day}. Bring gloves.\n");
+        let mut shard = Shard::new(source);
+        shard.import(&[("a.md", &page("Friday"))]);
+        shard.delete(&shard.with("Dmitri"));
+        for day in ["Monday", "Monday", "Tuesday", "Friday", "Sunday"] {
+            let report = shard.import(&[("a.md", &page(day))]).remove(0);
+            let all = shard.texts().concat();
+            assert!(
+                report.held.is_none() && !all.contains("Dmitri") && !all.contains("gloves"),
+                "{day}: {all}"
+            );
+            assert!(
+                source.is_empty() || all.contains(day) == (day != "Friday"),
+                "{day}: {all}"
+            );
+        }
+        shard.release = waggle_documents::Release::Writer;
+        let held = shard.import(&[("a.md", &page("Sunday"))]).remove(0).held.unwrap();
+        assert!(held.is_released && held.text.contains("Dmitri"), "{held:?}");
+        shard.release = waggle_documents::Release::Nobody;
+        for day in ["Sunday", "Friday", "Monday"] {
+            shard.import(&[("a.md", &page(day))]);
+            let all = shard.texts().concat();
+            assert!(
+                ["Dmitri", day, "gloves"].iter().all(|words| all.contains(words)),
+                "{day}: {all}"
+            );
+        }
+    }
+}
+
+#[test]
+fn the_report_names_a_pin_that_ends_with_its_section() {
     let mut shard = Shard::new("wiki");
     let rest = "# Bicycles\nUse the shed.\n";
     shard.import(&[("a.md", &format!("{OLD}{rest}"))]);
     shard.delete(&shard.with("25"));
     shard.pin(&shard.with("Dogs"));
     let said = notices(&shard.import(&[("a.md", rest)]));
-    assert!(
-        said.contains(&NoticeKind::CorrectionEnded) && said.contains(&NoticeKind::PinEnded),
-        "{said:?}"
-    );
+    assert_eq!(said, [NoticeKind::PinEnded]);
     assert_eq!(notices(&shard.import(&[("a.md", rest)])), []);
 }

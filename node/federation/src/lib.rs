@@ -7,6 +7,7 @@ pub mod convert;
 mod dial;
 mod directory;
 mod endpoint;
+mod erased_texts;
 pub mod erasures;
 mod error;
 pub mod frame;

@@ -190,6 +190,7 @@ impl Session {
             sends,
             known_names: None,
             known_decisions: None,
+            known_erased_texts: None,
             further_rules,
         }
     }
@@ -218,8 +219,9 @@ impl Session {
 
     async fn follow_records(&self, tenant: &TenantId, arrivals: &Notify) {
         let (mut next, mut not_receiving) = (Pull::default(), false);
+        let mut erased_texts = 0;
         while self.receives(tenant) {
-            match self.pull(tenant, next, &mut not_receiving).await {
+            match self.pull(tenant, next, &mut not_receiving, &mut erased_texts).await {
                 Ok(pull) => {
                     if pull.from.is_some() {
                         arrivals.notify_one();
@@ -240,18 +242,35 @@ impl Session {
         self.note(tenant.as_str(), Ok(()));
     }
 
-    /// Pulls and merges one batch. Returns the next request.
-    async fn pull(&self, tenant: &TenantId, mut pull: Pull, not_receiving: &mut bool) -> Result<Pull, Error> {
+    /// Pulls and merges one batch. Returns the next request. `erased_texts` is the version of the peer's that this site has.
+    async fn pull(
+        &self,
+        tenant: &TenantId,
+        mut pull: Pull,
+        not_receiving: &mut bool,
+        erased_texts: &mut u64,
+    ) -> Result<Pull, Error> {
         if pull.from.is_none() {
             let reply = self.local(tenant, call::Kind::Checkpoint(true)).await?;
             (pull.from, pull.refused) = (reply.checkpoint, reply.refused);
         }
-        let _permit = if pull.large {
+        let permit = if pull.large {
             self.receiving.acquire().await.ok()
         } else {
             None
         };
-        let response = self.exchange(self.request(tenant, request::Kind::Pull(pull))).await?;
+        let mut request = self.request(tenant, request::Kind::Pull(pull));
+        request.known_erased_texts = self.known_erased_texts(tenant, *erased_texts);
+        let response = self.exchange(request).await?;
+        // Before the batch, whose erased sections name these records.
+        if response.erased_texts_version.is_some() {
+            let _own_permit = if permit.is_none() {
+                self.receiving.acquire().await.ok()
+            } else {
+                None
+            };
+            *erased_texts = self.fetch_erased_texts(tenant, *erased_texts).await?;
+        }
         if response.not_receiving != *not_receiving {
             // If it fails, it is tried again with the next response.
             let noted = self

@@ -52,6 +52,8 @@ pub(crate) struct Call {
     pub(crate) is_agent: bool,
     /// It has named the project `.all`.
     pub(crate) is_for_team: bool,
+    /// What it stores comes from a file.
+    pub(crate) is_import: bool,
     request: Option<Request>,
 }
 
@@ -120,6 +122,7 @@ impl Call {
             any_replica: context.any_replica,
             is_agent: context.is_agent,
             is_for_team: context.is_for_team,
+            is_import: context.is_import,
             request,
         })
     }

@@ -3,6 +3,7 @@
 mod admin;
 mod background;
 mod branches;
+mod erased_texts;
 mod erasures;
 mod first_list;
 mod health;

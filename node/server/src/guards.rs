@@ -5,6 +5,7 @@ pub(crate) mod access;
 pub(crate) mod approvals;
 pub(crate) mod audience;
 pub(crate) mod cap;
+pub(crate) mod erased_texts;
 pub(crate) mod permissions;
 pub(crate) mod pins;
 pub(crate) mod quotas;

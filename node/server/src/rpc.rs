@@ -45,6 +45,7 @@ mod prompt_links;
 mod query;
 mod quotas;
 mod related;
+mod repetitions;
 mod replay;
 mod resolve;
 mod scoped;

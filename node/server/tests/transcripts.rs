@@ -234,6 +234,7 @@ async fn compressed_turns_replay_exactly_and_a_lowered_cap_hides_no_other() {
     );
 
     let delete = Delete {
+        alone: true,
         transcript_id: large_id,
     };
     node.manage(Action::Delete(delete)).await.unwrap();

@@ -4,6 +4,7 @@ use waggle_domain::base::id::{ErasedId, EvidenceId, LinkId, MemoryId, Principal,
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::erasure::record::{ErasureRecord, SelectorKind};
 use waggle_domain::governance::erasure::retention::{Retention, Run, Spared};
+use waggle_domain::governance::erasure::text::{ErasedText, TextHash};
 use waggle_domain::governance::erasure::{Contribution, ErasedEdits, Erasure, ProjectName, Step, Target};
 
 use super::field::persisted;
@@ -21,6 +22,7 @@ impl Persisted for Erasure {
                 targets: to_messages(targets),
             }),
             Step::ConfirmScrub(erasures) => Case::ConfirmScrub(*erasures),
+            Step::KeepTexts(all) => Case::KeepTexts(pb::ErasedTexts { all: to_messages(all) }),
             Step::MarkReviewed(ids) => Case::MarkReviewed(pb::erasure::Marks {
                 ids: ids.iter().map(|id| id.bytes().to_vec()).collect(),
             }),
@@ -58,6 +60,7 @@ impl Persisted for Erasure {
         let step = match need("erasure.step", m.step)? {
             Case::Remove(m) => Step::Remove(from_messages("erasure.targets", m.targets)?),
             Case::ConfirmScrub(erasures) => Step::ConfirmScrub(erasures),
+            Case::KeepTexts(m) => Step::KeepTexts(from_messages("erasure.texts", m.all)?),
             Case::MarkReviewed(m) => Step::MarkReviewed(ids("erasure.reviewed", &m.ids, MemoryId::from_bytes)?),
             Case::Configure(m) => Step::Configure {
                 enabled: m.enabled,
@@ -219,6 +222,30 @@ impl Persisted for ErasureRecord {
             id("erasure.key", &m.key, |key| key)?,
             Millis(m.at),
         ))
+    }
+}
+
+persisted!(ErasedText as pb::ErasedText, "erased_text" { id, erased_at, hash });
+
+impl Persisted for TextHash {
+    type Message = pb::erased_text::Hash;
+
+    fn to_message(&self) -> Self::Message {
+        Self::Message {
+            salt: self.salt.to_vec(),
+            digest: self.digest.to_vec(),
+            length: self.length,
+            checksum: self.checksum.into(),
+        }
+    }
+
+    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
+        Ok(Self {
+            salt: id("erased_text.salt", &m.salt, |salt| salt)?,
+            digest: id("erased_text.digest", &m.digest, |digest| digest)?,
+            length: m.length,
+            checksum: u16::try_from(m.checksum).map_err(|_| Malformed::BadId("erased_text.checksum"))?,
+        })
     }
 }
 

@@ -4,7 +4,7 @@
 //! directions. An error names the field, such as `alias.author`. A conversion that decides anything implements [`Persisted`]
 //! by hand.
 
-use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, MessageId, PairId, Principal, TenantId, TurnId};
+use waggle_domain::base::id::{ErasedId, EvidenceId, LinkId, MemoryId, MessageId, PairId, Principal, TenantId, TurnId};
 use waggle_domain::base::kind::{Confidence, Kind, Origin, Relationship, Role};
 use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
@@ -135,7 +135,7 @@ macro_rules! numbered {
 }
 
 unchanged! { bool, u32, u64, String, Option<u32>, Option<String>, Vec<u8>, Vec<u32> }
-identities! { EvidenceId, LinkId, MemoryId, MessageId, PairId, TurnId }
+identities! { ErasedId, EvidenceId, LinkId, MemoryId, MessageId, PairId, TurnId }
 numbered! { Confidence, DedupReason, ImportStrategy, Kind, Origin, Relationship, Role, RunStatus }
 
 field! { Millis as i64, |at| at.0, |_, at| Ok(Millis(at)) }

@@ -177,6 +177,10 @@ impl Persisted for RestorePage {
                 until: until.bytes().to_vec(),
             }),
             searched_at: self.searched_at.0,
+            erased_texts: self
+                .erased_texts
+                .as_ref()
+                .map(|all| pb::ErasedTexts { all: to_messages(all) }),
             projects: self
                 .projects
                 .iter()
@@ -200,6 +204,10 @@ impl Persisted for RestorePage {
             contents: from_messages("page.contents", m.contents)?,
             covers: covers.transpose()?,
             searched_at: Millis(m.searched_at),
+            erased_texts: m
+                .erased_texts
+                .map(|texts| from_messages("page.texts", texts.all))
+                .transpose()?,
             projects: projects.collect::<Result<_, Malformed>>()?,
         })
     }
@@ -266,6 +274,7 @@ impl Persisted for RemovalRow {
             Self::Moved(moved) => Case::Moved(moved.to_message()),
             Self::ErasedParts(parts) => Case::ErasedParts(parts.to_message()),
             Self::Time(at) => Case::Time(at.0),
+            Self::ErasedText(record) => Case::ErasedText(record.to_message()),
             Self::Watches(watches) => Case::Watches(watches.to_message()),
             Self::Index => Case::Index(true),
             Self::Clearing(batch) => Case::Clearing(*batch),
@@ -311,6 +320,7 @@ impl Persisted for RemovalRow {
             Case::Moved(m) => Self::Moved(Persisted::from_message(m)?),
             Case::ErasedParts(m) => Self::ErasedParts(Persisted::from_message(m)?),
             Case::Time(at) => Self::Time(Millis(at)),
+            Case::ErasedText(m) => Self::ErasedText(Persisted::from_message(m)?),
             Case::Watches(m) => Self::Watches(Persisted::from_message(m)?),
             Case::Index(_) => Self::Index,
             Case::Clearing(batch) => Self::Clearing(batch),

@@ -7,7 +7,7 @@ use waggle_domain::graph::section::{
 };
 use waggle_domain::state::sections::{ChangeSections, Ending, Revision};
 
-use super::field::persisted;
+use super::field::{Field, persisted};
 use super::generated as pb;
 use super::malformed::{Malformed, bounded, id, ids, word};
 use super::message::{Persisted, from_messages, needed, to_messages};
@@ -78,6 +78,7 @@ impl Persisted for ErasedParts {
             spares_body: self.spares_body,
             is_in_heading: self.is_in_heading,
             holders: self.holders.clone(),
+            text: self.text.store(),
         }
     }
 
@@ -91,6 +92,7 @@ impl Persisted for ErasedParts {
             spares_body: m.spares_body,
             is_in_heading: m.is_in_heading,
             holders: m.holders,
+            text: Field::load("erased.text", m.text)?,
         })
     }
 }

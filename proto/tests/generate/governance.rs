@@ -37,6 +37,28 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
             step: erasure::Step::MarkReviewed(draw.list(Draw::memory_id)),
         }))
     }),
+    ("erasure_keep_texts", |draw| {
+        Command::Erasure(Box::new(Erasure {
+            tenant: draw.tenant(),
+            step: erasure::Step::KeepTexts(draw.list(Draw::erased_text)),
+        }))
+    }),
+    ("erasure_parts_on_record", |draw| {
+        let mut parts = draw.erased_parts();
+        parts.text = Some(draw.erased_text().id);
+        Command::Erasure(Box::new(Erasure {
+            tenant: draw.tenant(),
+            step: erasure::Step::Remove(vec![Target::Parts(parts)]),
+        }))
+    }),
+    ("forget_chat_refused", |draw| {
+        let mut forget = waggle_domain::state::forget::Forget::new(draw.tenant());
+        forget.watch = Some((
+            draw.u64(),
+            waggle_domain::state::forget::WatchChange::ChatRefused(draw.memory_id()),
+        ));
+        Command::Forget(Box::new(forget))
+    }),
     ("federate_evict", |draw| {
         draw.federate(|draw| Action::Evict(draw.list(Draw::record_key)))
     }),
@@ -270,6 +292,9 @@ pub const NAMED_ROWS: &[(&str, Generator<Row>)] = &[
     }),
     ("removal_erased_parts", |draw| {
         Row::Removal(Box::new(RemovalRow::ErasedParts(draw.erased_parts())))
+    }),
+    ("removal_erased_text", |draw| {
+        Row::Removal(Box::new(RemovalRow::ErasedText(draw.erased_text())))
     }),
     ("removal_time", |draw| {
         Row::Removal(Box::new(RemovalRow::Time(draw.time())))

@@ -1,6 +1,7 @@
 //! The sections of documents.
 
 use waggle_domain::base::id::{ErasedId, LinkId, MemoryId};
+use waggle_domain::governance::erasure::text::{ErasedText, TextHash};
 use waggle_domain::governance::erasure::{Erasure, Step, Target};
 use waggle_domain::graph::section::{
     ErasedParts, FolderImport, Presence, SectionKey, SectionLocation, SectionRecord, SectionRow,
@@ -77,6 +78,20 @@ impl Draw {
             spares_body: self.flag(),
             is_in_heading: self.flag(),
             holders: self.list(Self::text),
+            text: None,
+        }
+    }
+
+    pub(super) fn erased_text(&mut self) -> ErasedText {
+        ErasedText {
+            id: ErasedId::from_bytes(self.bytes()),
+            erased_at: self.time(),
+            hash: self.maybe(|draw| TextHash {
+                salt: draw.bytes(),
+                digest: draw.bytes(),
+                length: draw.u64() as u32,
+                checksum: draw.u64() as u16,
+            }),
         }
     }
 

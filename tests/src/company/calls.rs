@@ -136,7 +136,7 @@ pub(super) const CALLS: &[(&str, &str, &str, Effect, InHistories)] = &[
     ("POST /api/transcripts/matches", "", r#"{"policy": "[redaction]\nflag = [\"credentials\"]", "transcript_ids": ["$TURN"]}"#, Reads, NO_TEXT),
 ("GET /api/transcripts/stats", "", "{}", Reads, NO_TEXT),
     ("POST /api/transcripts/sweep", "", r#"{"dry_run": true}"#, Reads, ARCHIVE),
-    ("DELETE /api/transcripts/{transcript_id}", "", "{}", Changes, ARCHIVE),
+    ("DELETE /api/transcripts/{transcript_id}", "", "{}", Changes, Step("delete_message")),
     ("GET /api/trash", "?project=$PROJECT&with_texts=true", "{}", ShowsAdministrator, Reader("trash")),
     ("POST /api/trash/empty", "", r#"{"id": "$TRASHED", "confirm": true}"#, Changes, Step("empty_trash")),
     ("POST /api/trash/restore", "", r#"{"id": "$TRASHED"}"#, Changes, Step("undo")),
@@ -150,6 +150,7 @@ pub(super) const CALLS: &[(&str, &str, &str, Effect, InHistories)] = &[
     ("GET /api/admin/cluster/busiest", "", "{}", Reads, NO_TEXT),
     ("GET /api/admin/erasures", "?tenant_id=dev", "{}", Reads, NO_TEXT),
     ("POST /api/admin/erasures", "?tenant_id=dev", r#"{"pattern": "salary", "dry_run": true}"#, Reads, Step("erase_text")),
+    ("GET /api/admin/erasures/texts", "?tenant_id=dev", "{}", Reads, NO_TEXT),
     ("GET /api/admin/erasures/review", "?tenant_id=dev", "{}", Reads, NO_TEXT),
     ("POST /api/admin/erasures/review", "?tenant_id=dev", r#"{"memory_ids": []}"#, Reads, NO_TEXT),
     ("GET /api/admin/people", "?tenant_id=dev", "{}", Reads, NO_TEXT),
@@ -182,6 +183,8 @@ pub(super) const EXEMPT: &[(&str, InHistories, &str)] = &[
      "GET /api/admin/audit-retention, PUT /api/admin/audit-retention, POST /api/admin/policy, PUT /api/admin/quotas, \
       GET /api/admin/retention, PUT /api/admin/retention, PATCH /api/admin/retention, POST /api/admin/retention/prune, \
       GET /api/admin/tenants, POST /api/admin/tenants, GET /api/admin/tenants/{id}, DELETE /api/admin/tenants/{id}"),
+    ("It ends the masking of an erased text, and returns no row of a project.", Step("lift_text"),
+     "DELETE /api/admin/erasures/texts/{receipt}"),
     ("An operator restores a backup with it. `after_a_restore` covers the result.", Step("roll_back"),
      "POST /api/admin/tenants/{id}/restore, POST /api/admin/tenants/{id}/restore/erasures, POST /api/admin/tenants/{id}/restore/pages"),
     ("An operator manages links with it. `at_a_peer` covers what they carry.", Step("disconnect"),

@@ -143,7 +143,7 @@ async fn an_erased_heading_takes_its_text_only_while_the_file_has_it() -> Result
     office.write("wiki/pets.md", "Dogs are welcome.")?;
     office.write("wiki/help.md", "# Zebulon Quist\nAsk at the desk.\n")?;
     office.import("wiki").await?;
-    office.erase("--stdin", "Zebulon Quist").await?;
+    office.erase("--pattern Zebulon.Quist", "").await?;
     for (heading, is_there) in [
         ("Zebulon Quist", false),
         ("The caretaker", true),

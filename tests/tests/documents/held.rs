@@ -11,7 +11,7 @@ async fn only_an_administrator_releases_what_may_be_erased_and_is_shown_it_first
     let office = Office::start().await?;
     office.write("wiki/help.md", "# Night\nCall Quist.\n# Day\nAsk the desk.\n")?;
     office.import("wiki").await?;
-    office.erase("--stdin", "Quist").await?;
+    office.erase("--pattern Quist", "").await?;
     office.write("wiki/help.md", "# Night\nCall Lund.\n# Day\nAsk the desk.\n")?;
     let report = office.import("wiki").await?;
     let held = json!([{"path": "help.md", "reason": "may_be_erased", "needs_administrator": true}]);
@@ -41,7 +41,7 @@ async fn an_erasure_names_the_file_and_an_import_fails_while_its_page_waits() ->
     office.import("wiki").await?;
     let erased = office
         .ben
-        .call("POST /api/admin/erasures", json!({"text": "Quist"}))
+        .call("POST /api/admin/erasures", json!({"pattern": "Quist"}))
         .await?;
     let files = erased["files"].to_string();
     assert!(
@@ -82,7 +82,7 @@ async fn an_erasure_only_counts_the_pages_of_a_project_that_its_caller_cannot_re
         .await?;
     let erased = office
         .ben
-        .call("POST /api/admin/erasures", json!({"text": "Quist"}))
+        .call("POST /api/admin/erasures", json!({"pattern": "Quist"}))
         .await?;
     assert_eq!(erased["unreadable_files"], 1, "{erased}");
     assert!(!erased.to_string().contains("dismissals"), "{erased}");
@@ -98,7 +98,7 @@ async fn the_first_import_after_an_export_holds_a_renamed_page_in_any_request() 
     }
     office.write("wiki/a.md", "Call Quist.")?;
     office.import("wiki").await?;
-    office.erase("--stdin", "Quist").await?;
+    office.erase("--pattern Quist", "").await?;
     std::fs::rename(office.path("wiki/a.md"), office.path("wiki/z.md"))?;
     let report = office.import("wiki").await?;
     assert!(!report.to_string().contains("correction_ended"), "{report}");
@@ -199,7 +199,7 @@ async fn erased_text_does_not_return_as_a_whole_note_or_through_a_vault() -> Res
     office.write("wiki/help.md", "Call Quist in room 1.")?;
     office.write("wiki/pets.md", "Dogs are welcome.")?;
     office.import("wiki").await?;
-    office.erase("--stdin", "Quist").await?;
+    office.erase("--pattern Quist", "").await?;
     for (documents, path, text) in [
         (false, "help.md", "Call Quist in room 1."),
         (false, "help.md", "Call Quist in room 2."),

@@ -66,6 +66,7 @@ impl FakePeer {
             transit: true,
         };
         Request {
+            known_erased_texts: None,
             tenant: tenant.into(),
             rules: vec![rule],
             sources: None,

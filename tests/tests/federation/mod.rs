@@ -3,6 +3,7 @@
 mod bad_peer;
 mod chaos;
 mod day_two;
+mod erased_texts;
 mod erasures;
 mod fake_peer;
 mod gauges;

@@ -133,7 +133,12 @@ async fn without_a_quote_what_says_the_same_is_still_hidden() -> Result<()> {
     episode(cara, began, prompt, "The yeast comes tomorrow.").await?;
     assert_has(&everything(ben, "p").await?, &["more yeast", "tomorrow"], &["sued"]);
 
-    // A chat's exchange may be about anything, so the agent is asked.
+    // A chat's exchange may be about anything, so the agent is asked. Only the first is hidden meanwhile.
+    let reply = chat(cara, "p", "Is the bakery's landlord going to court?", "I cannot say.").await?;
+    assert_has(&reply, &["not_kept"], &[]);
+    assert_has(&everything(ben, "p").await?, &["more yeast"], &["court"]);
+    let dev = dev.stop().and_then(|()| Dev::start(&folder.path().join("data")))?;
+    let (cara, ben) = (&cara.at(&dev), &ben.at(&dev));
     let reply = chat(cara, "p", "Is the bakery's landlord going to court?", "I cannot say.").await?;
     assert_has(&reply, &["may_repeat_deleted"], &[]);
     let (_, warning) = reply.split_once("may_repeat_deleted").unwrap_or_default();

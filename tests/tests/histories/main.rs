@@ -2,7 +2,6 @@
 #![expect(clippy::print_stdout, reason = "a run reports each seed as it goes")]
 
 mod coverage;
-mod exclusions;
 mod explore;
 mod history;
 mod model;
@@ -24,7 +23,14 @@ use crate::operations::OPERATIONS;
 const SHRUNK_MAX: usize = 3;
 
 /// Operations that need so much beforehand that a short run of seeds may lack them.
-const RARE: [&str; 6] = [
+const RARE: [&str; 7] = [
+    "1 add_page by=Ana in=shop
+     2 erase_text of=1a
+     3 import_again by=Ana of=1a
+     4 lift_text
+     5 import_again by=Ana of=1a
+     6 decide by=Ana in=shop
+     7 delete_message by=Ben of=6d",
     "1 talk by=Ana in=shop chat now
      2 talk by=Ana in=shop hooks now
      3 store by=Ben in=shop fact shared

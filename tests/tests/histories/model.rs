@@ -123,6 +123,10 @@ pub(crate) struct Model {
     pub statements: Vec<Statement>,
     /// Words that a redaction rule has masked on their way in. No undo or rollback concerns them.
     pub never_stored: Vec<Statement>,
+    /// The words that were erased as texts and are on record, with the receipts of their sites.
+    pub on_record: BTreeMap<String, Vec<(usize, String)>>,
+    /// Something was erased by another selector, so a page may wait.
+    pub has_other_erasure: bool,
     /// The one project of the service's key.
     pub confined_to: Option<Home>,
     /// By project or pattern.
@@ -222,6 +226,14 @@ impl Model {
             |earlier: &Mark| earlier.fate == Fate::Unrecorded || is_removal(earlier.fate) && earlier.doubt.is_none();
         let is_spared = |one: &Statement| is_removal(mark.fate) && one.marks.iter().any(is_away);
         self.change(|one| which(one) && !is_spared(one), |one| one.marks.push(mark.clone()));
+    }
+
+    /// For an import that cannot know of a section's removal. An erasure by text holds all the same, while it is on record.
+    pub(crate) fn doubt_removal(&mut self, section: &Statement, why: &'static str) {
+        if !self.on_record.contains_key(&section.word) {
+            let fates = [Fate::Erased, Fate::Deleted, Fate::Hidden];
+            self.change(|one| one.word == section.word, |one| one.doubt_marks(&fates, why));
+        }
     }
 
     /// Takes back what one step did.

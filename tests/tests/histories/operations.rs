@@ -118,12 +118,14 @@ pub(crate) static OPERATIONS: &[Operation] = &[
 
     operation("delete", &["delete"], 4, Target::Stored, &[], removal::delete),
     operation("delete_exchange", &["delete", "forget"], 1, Target::Said, &[], removal::delete_exchange),
+    operation("delete_message", &["delete"], 1, Target::Said, &[], removal::delete_message),
     operation("clear_session", &["clear"], 2, Target::Said, &[], removal::clear_session),
     operation("clear_project", &["clear"], 3, Target::Nothing, &[], removal::clear_project),
     operation("undo", &[], 4, Target::Removal, &[], removal::undo),
     operation("empty_trash", &["delete", "forget", "clear"], 1, Target::Nothing, &[], removal::empty_trash),
 
     operation("erase_text", &["erase"], 3, Target::Any, &[], erasure::by_text),
+    operation("lift_text", &["erase"], 1, Target::Nothing, &[], erasure::lift),
     operation("erase_memory", &["erase"], 1, Target::Stored, &[], erasure::by_memory),
     operation("erase_session", &["erase"], 1, Target::Said, &[], erasure::by_session),
     operation("erase_person", &["erase"], 1, Target::Nothing, &[], erasure::by_person),

@@ -62,8 +62,10 @@ pub(super) fn scan(client: &Client, path: &str, mut body: Value, report: &mut Va
         if let Some(count) = page["unreadable_files"].as_u64() {
             report["unreadable_files"] = json!(count + report["unreadable_files"].as_u64().unwrap_or(0));
         }
-        if page["other_authors"].is_array() {
-            report["other_authors"] = page["other_authors"].take();
+        for name in ["other_authors", "receipt", "not_recorded", "guessable"] {
+            if let Some(value) = page.get(name) {
+                report[name] = value.clone();
+            }
         }
         if page["next"].is_null() {
             report["nothing_matched"] =
@@ -90,10 +92,21 @@ fn add_distinct(report: &mut Value, page: &Value, name: &str) {
     }
 }
 
-/// The files that still have the erased text, each with the import that releases its page.
+/// The files that still have the erased text. Each whose page may wait comes with the import that releases it.
 fn files_to_clean(report: &Value) -> String {
     let mut text = String::new();
-    if let Some(files) = report["files"].as_array() {
+    let all = report["files"].as_array().into_iter().flatten();
+    let (masked, files): (Vec<_>, Vec<_>) = all.partition(|file| file["masked"] == true);
+    if !masked.is_empty() {
+        text += "These files still have the erased text. Remove it there. Their next import brings back the rest of each section:\n";
+        let rows = masked.iter().take(FILES_SHOWN_MAX);
+        let rows = rows.map(|file| Vec::from(["project", "source", "path"].map(|name| cell(&file[name]))));
+        text += &table(&["PROJECT", "SOURCE", "FILE"], &Vec::from_iter(rows));
+        if masked.len() > FILES_SHOWN_MAX {
+            text += &format!("and {} more, which --json lists\n", masked.len() - FILES_SHOWN_MAX);
+        }
+    }
+    if !files.is_empty() {
         text += "These files still have the erased text. Remove it there. If a file then has new text too, its page is held until you \
                  release it:\n";
         for file in files.iter().take(FILES_SHOWN_MAX) {

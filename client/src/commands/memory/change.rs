@@ -114,17 +114,14 @@ pub(crate) fn edit(args: &Edit) -> Result<()> {
 
 pub(super) fn delete(args: &Delete) -> Result<()> {
     let client = args.client.public()?;
-    let (data, full_id) = match client.tool("delete_node", &json!({"node_id": args.id})) {
-        Ok((data, _)) => (data.clone(), cell(&data["id"])),
-        Err(error) if super::is_not_found(&error) => {
-            let id = cell(&super::message(&client, &args.id).ok_or(error)?["transcript_id"]);
-            (client.delete(&format!("/api/transcripts/{id}"))?, id)
-        }
-        Err(error) => return Err(error),
-    };
+    let (data, _) = client.tool("delete_node", &json!({"node_id": args.id}))?;
+    let full_id = cell(&data["id"]);
     let id = short_id(&full_id);
     args.output.with(args.detail).show(&data, || {
-        if crate::commands::trash::has(&client, &full_id) {
+        let others = data["also_deleted"].as_array().map_or(0, Vec::len);
+if let Some(batch) = data["batch"].as_u64().filter(|_| others > 0) {
+    format!("Deleted {id}, and {others} more that came only from it. `waggle trash restore --batch {batch}` brings all back.\n")
+} else if crate::commands::trash::has(&client, &full_id) {
             format!("Deleted {id}. `waggle trash restore {id}` brings it back.\n")
         } else {
             format!("Deleted {id}.\n")

@@ -92,7 +92,7 @@ pub(super) fn import(
         has_all_files: !chosen.skipped.has_unstored(),
     };
     let files = Vec::from_iter(&chosen.pages);
-    sender.released = release::confirm(&sender, &files, &stored, client)?;
+    sender.released = release::confirm(&mut sender, &files, &stored, client)?;
     sender.confirm(&files, &stored)?;
     let moved = sender.moved_sections(&files, &stored)?;
     sender.send(&files, &moved, &mut tally)?;

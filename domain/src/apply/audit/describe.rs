@@ -215,6 +215,11 @@ fn of_erasure(step: &Step) -> Activity {
             Activity::new("erase.applied", "delete", "graph").count("targets", targets.len() as u64)
         }
         Step::MarkReviewed(ids) => Activity::new("erase.reviewed", "update", "node").on(ids.iter().copied()),
+        Step::KeepTexts(records) => {
+            let is_lift = records.iter().all(|record| record.hash.is_none());
+            let event = if is_lift { "erase.lifted" } else { "erase.recorded" };
+            Activity::new(event, "update", "erased_text").on(records.iter().map(|record| record.id))
+        }
         Step::ConfirmScrub(number) => Activity::new("erase.verified", "update", "graph").count("erasure", *number),
         Step::Configure { enabled, days, .. } => Activity::new("retention.policy.updated", "update", "retention")
             .count("enabled", u64::from(*enabled == Some(true)))

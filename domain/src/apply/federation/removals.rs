@@ -136,6 +136,7 @@ impl Records<'_, '_> {
                 if rows.has_flag(RemovalFlag::erased(parts.section)) {
                     parts.is_searched &= rows.has_flag(RemovalFlag::SectionSearched(parts.section));
                     parts.spares_body &= rows.has_flag(RemovalFlag::OnlyHistoryErased(parts.section));
+                    parts.text = parts.text.filter(|_| rows.erased_parts(parts.section).is_some());
                 }
                 section_rows::mark_parts(self.tx, &parts);
             }

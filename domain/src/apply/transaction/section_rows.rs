@@ -146,6 +146,7 @@ pub(in crate::apply) fn mark_parts(tx: &mut Transaction<'_>, found: &ErasedParts
         all.is_searched &= earlier.is_searched;
         all.spares_body &= earlier.spares_body;
         all.is_in_heading |= earlier.is_in_heading;
+        all.text = all.text.and(earlier.text);
     }
     let rows = tx.rows();
     let record = rows.record(RecordKey::Memory(all.section));
@@ -157,7 +158,12 @@ pub(in crate::apply) fn mark_parts(tx: &mut Transaction<'_>, found: &ErasedParts
     });
     all.parts.sort_unstable();
     all.parts.dedup();
-    for words in &found.parts {
+    // Where the text is on record, imports mask it. A mark would keep its sentence out even after the record is lifted.
+    let marked = match all.text {
+        Some(id) if rows.erased_text(id).is_some() => &[],
+        _ => all.parts.as_slice(),
+    };
+    for words in marked {
         tx.set_flag(RemovalFlag::WordsErased(found.project, *words));
     }
     for (flag, is_set) in [

@@ -142,6 +142,30 @@ fn decode(mut text: &str, sign: char, escape: fn(&str) -> Option<(char, &str)>) 
     decoded + text
 }
 
+/// The character of an escape at the start of a text, with the rest of the text.
+pub(super) fn escape_at(text: &str) -> Option<(char, &str)> {
+    match text.split_at_checked(1)? {
+        ("\\", rest) => backslash_escape(rest),
+        ("&", rest) => character_reference(rest),
+        ("%", _) => percent_escape(text),
+        _ => None,
+    }
+}
+
+/// One character of UTF-8, each of whose bytes has its own sign.
+fn percent_escape(mut text: &str) -> Option<(char, &str)> {
+    let mut bytes = Vec::new();
+    while bytes.len() < 4 {
+        let (byte, rest) = hex(text.strip_prefix('%')?, 2)?;
+        bytes.push(u8::try_from(byte).ok()?);
+        text = rest;
+        if let Ok(decoded) = std::str::from_utf8(&bytes) {
+            return Some((decoded.chars().next()?, text));
+        }
+    }
+    None
+}
+
 fn hex(text: &str, digits: usize) -> Option<(u32, &str)> {
     let (number, rest) = text.split_at_checked(digits)?;
     let is_hex = number.bytes().all(|byte| byte.is_ascii_hexdigit());

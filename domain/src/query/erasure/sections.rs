@@ -152,6 +152,7 @@ impl Search<'_> {
             spares_body,
             is_in_heading,
             holders: Vec::new(),
+            text: None,
         }))
     }
 
@@ -183,8 +184,7 @@ fn between_frames(body: &str) -> Vec<&str> {
     let mut start = 0;
     let mut at = 0;
     for line in body.split_inclusive('\n') {
-        let own = line.trim_start_matches([' ', '\t', '>']);
-        if ["```", "~~~", "|"].iter().any(|frame| own.starts_with(frame)) {
+        if is_frame(line) {
             all.extend(body.get(start..at));
             start = at + line.len();
         }
@@ -194,7 +194,13 @@ fn between_frames(body: &str) -> Vec<&str> {
     all
 }
 
-fn own_texts(memory: &Memory) -> impl Iterator<Item = &str> {
+/// Whether a line is a table's row, or a fence of code.
+pub(super) fn is_frame(line: &str) -> bool {
+    let own = line.trim_start_matches([' ', '\t', '>']);
+    ["```", "~~~", "|"].iter().any(|frame| own.starts_with(frame))
+}
+
+pub(super) fn own_texts(memory: &Memory) -> impl Iterator<Item = &str> {
     let written = memory.tags.iter().filter(|tag| !facts::is_bookkeeping(tag));
     written.map(|tag| extension::text(tag))
 }

@@ -45,6 +45,7 @@ fn page(
         covers,
         searched_at: rows.retention().unmarked_until(),
         projects,
+        erased_texts: None,
     }
 }
 
@@ -119,8 +120,12 @@ pub fn pages<E>(rows: TenantRows<'_>, send: &mut dyn FnMut(RestorePage) -> Resul
     )
 }
 
-/// The rows of its sections, for a cluster of format 9.
+/// The records of its erased texts, and then the rows of its sections, which may name those.
 pub fn section_pages<E>(rows: TenantRows<'_>, send: &mut dyn FnMut(RestorePage) -> Result<(), E>) -> Result<(), E> {
+    send(RestorePage {
+        erased_texts: Some(rows.erased_texts()),
+        ..page(rows, Vec::new(), None)
+    })?;
     let [first, last] = [0, 0xff].map(|byte| SectionKey {
         project: u64::from_be_bytes([byte; 8]),
         source: u64::from_be_bytes([byte; 8]),

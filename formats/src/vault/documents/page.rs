@@ -1,12 +1,14 @@
 //! A file as a page: its properties, and its blocks under their headings.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
 
 use super::front::Front;
-use super::units::Units;
+use super::units::{Units, short_text_digest};
 use super::{markdown, markup};
 use crate::vault::note::Note;
 use crate::vault::{FILE_BYTES_MAX, archive, document_path};
@@ -183,8 +185,8 @@ pub struct Page {
     pub(super) parts: Vec<Part>,
     /// The name and version of the program that converted the file. Empty if the importer has not said.
     pub reader: String,
-    /// The short digests of its units before redaction, which are never stored.
-    pub unmasked: Vec<u64>,
+    /// The short and long digests of its units before redaction, which are never stored.
+    pub unmasked: Vec<(u64, u128)>,
     pub warnings: Vec<String>,
 }
 
@@ -257,9 +259,39 @@ impl Page {
         is_converted(&self.file).then_some(digest)
     }
 
+    /// For each unit that masking has changed, the digests that it had before. `units` are this page's.
+    ///
+    /// The unchanged units are in the same order before and after, so the changed ones between the same two of those correspond. They do so
+    /// one by one, unless a match has joined or divided sentences.
+    pub fn unmasked_of(&self, units: &Units) -> BTreeMap<usize, Vec<(u64, u128)>> {
+        let mut found = BTreeMap::new();
+        let before = Vec::from_iter(self.unmasked.iter().map(|(short, _)| *short));
+        let after = Vec::from_iter(units.all.iter().map(|unit| unit.short));
+        if before.is_empty() || before == after {
+            return found;
+        }
+        let earlier = gaps(&before, &after);
+        for (gap, masked) in gaps(&after, &before) {
+            let Some(originals) = earlier.get(&gap) else { continue };
+            for (rank, unit) in masked.iter().enumerate() {
+                let own = if originals.len() == masked.len() {
+                    &originals[rank..=rank]
+                } else {
+                    originals
+                };
+                found.insert(*unit, Vec::from_iter(own.iter().map(|index| self.unmasked[*index])));
+            }
+        }
+        found
+    }
+
     /// Gives `mask` every text that may be stored.
     pub fn redact<E>(&mut self, mut mask: impl FnMut(&mut String) -> Result<(), E>) -> Result<(), E> {
-        self.unmasked = Units::of(self).all.iter().map(|unit| unit.short).collect();
+        self.unmasked = Units::of(self)
+            .all
+            .iter()
+            .map(|unit| (unit.short, unit.digest))
+            .collect();
         let fields = [
             &mut self.path,
             &mut self.title,
@@ -293,6 +325,21 @@ impl Page {
         }
         Ok(())
     }
+}
+
+/// The positions of the digests that `other` lacks, by the number of those before them that it has.
+fn gaps(digests: &[u64], other: &[u64]) -> BTreeMap<usize, Vec<usize>> {
+    let shared = BTreeSet::from_iter(other.iter().copied().map(short_text_digest));
+    let mut gaps = BTreeMap::<_, Vec<_>>::new();
+    let mut passed = 0;
+    for (position, digest) in digests.iter().enumerate() {
+        if shared.contains(&short_text_digest(*digest)) {
+            passed += 1;
+        } else {
+            gaps.entry(passed).or_default().push(position);
+        }
+    }
+    gaps
 }
 
 /// Whether a file's text is what a converter made of it.

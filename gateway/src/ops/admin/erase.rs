@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use waggle_domain::base::id::TenantId;
 use waggle_domain::governance::erasure::literal::Literal;
+use waggle_domain::governance::erasure::text::TextHash;
 use wire::erase_request::Selector;
 
 use crate::ops::prelude::*;
@@ -78,6 +79,8 @@ output! {
         /// Absent for an import without a source's name.
         source?: String,
         path: String,
+        /// Its imports mask the text. Otherwise its page may have to be released.
+        masked?: bool,
     }
 
     /// What one call selected.
@@ -100,7 +103,13 @@ output! {
         files?: Vec<FileToClean>,
         /// The number of further such pages, in projects that the caller cannot read.
         unreadable_files?: u64,
-        /// The other credentials of the author's person, which are erased too.
+        /// With `text`: the ID of the record by which imports mask it.
+receipt?: String,
+/// With `text`: why it gets no such record.
+not_recorded?: String,
+/// The text is so short that an importer could find it by guessing.
+guessable?: bool,
+/// The other credentials of the author's person, which are erased too.
         other_authors?: Vec<String>,
         /// Null at the end of the scan.
         next: Option<String>,
@@ -236,8 +245,12 @@ pub(crate) async fn erase(cx: &Context<'_>, tenant: &TenantId, mut request: wire
         .map(|selector| keyed(cx, tenant, selector))
         .unwrap_or_default();
     let (dry_run, other_authors) = (request.dry_run, request.other_authors.clone());
+    let is_short = matches!(&request.selector, Some(Selector::Text(text)) if TextHash::is_guessable(text));
     let reply = send_to(cx, tenant, request).await?;
     Ok(Reply::from(ErasedPage {
+        receipt: id(&reply.receipt),
+        guessable: is_short && reply.not_recorded.is_empty(),
+        not_recorded: reply.not_recorded,
         tenant_id: tenant.to_string(),
         dry_run,
         memories: reply.memories,
@@ -256,6 +269,7 @@ pub(crate) async fn erase(cx: &Context<'_>, tenant: &TenantId, mut request: wire
             project: page.project,
             source: page.source,
             path: page.path,
+            masked: page.is_masked,
         })),
         unreadable_files: reply.unreadable_documents,
         other_authors,

@@ -1,9 +1,9 @@
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import { ApiError, memoryPath, patiently, request } from "../api/client.ts";
 import type { FullMemory } from "../api/types.ts";
 import { reopen } from "../context/load.ts";
 import { deleteMemory, SourceChoice } from "../inspector/sources.tsx";
-import { restoreEach } from "../trash/load.ts";
+import { restoreBatch, restoreEach } from "../trash/load.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { countMemories } from "../ui/format.ts";
@@ -39,11 +39,17 @@ export function BulkDialog({ action, memories, onClose }: Props) {
     const { verb, done, effect } = WORDS[action];
     const [withSources, setWithSources] = useState(false);
     const [progress, setProgress] = useState<number>();
-    const apply = (memory: FullMemory) => {
-        if (action === "delete") return deleteMemory(memory, withSources);
+    /** Of the memories that went together with their turns. */
+const batches = useRef(new Map<string, number[]>()).current;
+const apply = async (memory: FullMemory) => {
+if (action === "delete") {
+    const deleted = await deleteMemory(memory, withSources);
+    if (deleted.batches.length) batches.set(memory.id, deleted.batches);
+    return;
+}
         const headers = { "idempotency-key": `studio close ${memory.id} ${String(memory.version)}` };
         const body = { expected_version: memory.version, valid_to: "now" };
-        return patiently(() => request("PATCH", memoryPath(memory.id), { headers, body }));
+        await patiently(() => request("PATCH", memoryPath(memory.id), { headers, body }));
     };
     const eligible = memories.filter(({ state }) => action === "delete" || state === "current");
     // A note that replaced another goes first, so that the one before it is current again.
@@ -68,14 +74,16 @@ export function BulkDialog({ action, memories, onClose }: Props) {
             setProgress(undefined);
             const undo = async () => {
                 if (action === "delete") {
-                    changed(await restoreEach(applied.toReversed()));
+                    for (const batch of [...batches.values()].flat().toReversed()) await restoreBatch(batch);
+const alone = applied.filter((id) => !batches.has(id));
+changed(batches.size && !alone.length ? "Restored." : await restoreEach(alone.toReversed()));
                     return;
                 }
                 for (const id of applied) await patiently(() => reopen(id));
                 changed(`Reopened ${countMemories(applied.length)}.`);
             };
             const message = `${done} ${countMemories(applied.length)}.${held ? ` ${held} wait for approval.` : ""}`;
-            changed(message, applied.length && !withSources ? undo : undefined);
+            changed(message, applied.length ? undo : undefined);
         }
     };
     return (

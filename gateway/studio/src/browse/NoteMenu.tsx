@@ -3,10 +3,10 @@ import { useState } from "preact/hooks";
 import { hasStatus, memoryPath, request } from "../api/client.ts";
 import type { FullMemory } from "../api/types.ts";
 import { AlsoSaid } from "../inspector/AlsoSaid.tsx";
-import { deleteTurn } from "../inspector/DeleteTurns.tsx";
 import { EditMemory } from "../inspector/EditMemory.tsx";
+import { deleteMemory } from "../inspector/sources.tsx";
 import { isEndUser, useMayWrite } from "../project/names.ts";
-import { undoOf } from "../trash/load.ts";
+import { undoOf, undoOfBatches } from "../trash/load.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
 import { useAction } from "../ui/async.ts";
 import { Dialog, FormDialog } from "../ui/Dialog.tsx";
@@ -37,14 +37,6 @@ async function read(id: string): Promise<FullMemory> {
     }
 }
 
-async function remove(id: string): Promise<void> {
-    try {
-        await request("DELETE", memoryPath(id));
-    } catch (error) {
-        if (!(isHandle(id) && hasStatus(error, 404))) throw error;
-        await deleteTurn(id);
-    }
-}
 
 export function NoteMenu({ id, project, text, isSection, more = [] }: Props) {
     const { changed } = useWorkspace();
@@ -53,15 +45,19 @@ export function NoteMenu({ id, project, text, isSection, more = [] }: Props) {
     const [opened, setOpened] = useState<
         { view: "edit" | "move"; memory: FullMemory } | { view: "delete" | "error" }
     >();
-    const close = () => setOpened(undefined);
+    const [messages, setMessages] = useState<string[]>([]);
+const close = () => {
+    setOpened(undefined);
+    setMessages([]);
+};
     const open = (view: "edit" | "move") => () =>
         action.run(async () => {
             setOpened({ view: "error" });
             setOpened({ view, memory: await read(id) });
         });
     const confirm = async () => {
-        await remove(id);
-        const undo = isHandle(id) ? undefined : await undoOf(id, project, changed);
+        const { batches } = await deleteMemory({ id }, false, messages);
+const undo = undoOfBatches(batches, changed) ?? (isHandle(id) ? undefined : await undoOf(id, project, changed));
         close();
         changed("Deleted.", undo);
     };
@@ -88,7 +84,7 @@ export function NoteMenu({ id, project, text, isSection, more = [] }: Props) {
                     <p class="turn text">{shorten(text, 200)}</p>
                     <p>Agents no longer get it.</p>
                     <UndoNote projects={[project]} />
-                    {!isSection && <AlsoSaid id={id} text={text} />}
+                    {!isSection && <AlsoSaid id={id} text={text} chosen={messages} onChange={setMessages} />}
                 </FormDialog>
             )}
         </>

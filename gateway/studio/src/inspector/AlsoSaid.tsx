@@ -1,14 +1,11 @@
 // The reader's own chat messages that say what a note says. Deleting the note leaves them, and only a person can judge them.
-import { useCallback, useState } from "preact/hooks";
+import { useCallback } from "preact/hooks";
 import { PAGE_BUDGET, tool } from "../api/client.ts";
 import type { TurnHit } from "../api/types.ts";
 import { shortLabelOf, useMayWrite } from "../project/names.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
 import { useLoad } from "../ui/async.ts";
 import { formatDate, shorten } from "../ui/format.ts";
-import { ErrorNotice } from "../ui/states.tsx";
-import { useWrite } from "../ui/write.ts";
-import { deleteTurn } from "./DeleteTurns.tsx";
 
 const HITS_MAX = 50;
 const SHOWN_MAX = 8;
@@ -38,22 +35,25 @@ async function search(id: string, text: string): Promise<TurnHit[]> {
     return own.filter((turn) => !turn.node_ids?.includes(id) && saysIt(turn)).slice(0, SHOWN_MAX);
 }
 
-export function AlsoSaid({ id, text }: { id: string; text: string }) {
+interface Props {
+    id: string;
+    text: string;
+    /** The messages that go with the note. */
+    chosen: string[];
+    onChange: (chosen: string[]) => void;
+}
+
+export function AlsoSaid({ id, text, chosen, onChange }: Props) {
     const mayWrite = useMayWrite();
     const { data = [], error } = useLoad(useCallback(() => search(id, text), [id, text]));
-    const [deleted, setDeleted] = useState<string[]>([]);
-    const action = useWrite();
     const turns = data.filter((turn) => mayWrite(turn.project));
     if (error) return <p class="muted">Your chats could not be searched for the same words.</p>;
     if (!turns.length) return null;
-    const remove = (turn: TurnHit) =>
-        action.run(async () => {
-            await deleteTurn(turn.turn_id);
-            setDeleted([...deleted, turn.turn_id]);
-        });
+    const toggle = ({ turn_id }: TurnHit) =>
+        onChange(chosen.includes(turn_id) ? chosen.filter((other) => other !== turn_id) : [...chosen, turn_id]);
     return (
         <section class="stack" aria-label="Also said">
-            <p>Your chats also say it. These messages stay unless you delete them too.</p>
+            <p>Your chats also say it. These messages stay unless you delete them too, each with its answer.</p>
             <UndoNote projects={turns.map(({ project }) => project)} />
             <ul class="lines">
                 {turns.map((turn) => (
@@ -65,22 +65,13 @@ export function AlsoSaid({ id, text }: { id: string; text: string }) {
                                 {turn.project && ` · ${shortLabelOf(turn.project)}`}
                             </small>
                         </div>
-                        {deleted.includes(turn.turn_id) ? (
-                            <span class="badge">deleted</span>
-                        ) : (
-                            <button
-                                type="button"
-                                class="small danger"
-                                aria-disabled={action.busy}
-                                onClick={() => remove(turn)}
-                            >
-                                Delete message
-                            </button>
-                        )}
+                        {chosen.includes(turn.turn_id) && <span class="badge">deleted with the note</span>}
+<button type="button" class={chosen.includes(turn.turn_id) ? "small" : "small danger"} onClick={() => toggle(turn)}>
+{chosen.includes(turn.turn_id) ? "Keep message" : "Delete message"}
+</button>
                     </li>
                 ))}
             </ul>
-            <ErrorNotice error={action.error} />
         </section>
     );
 }

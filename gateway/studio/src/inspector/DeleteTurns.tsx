@@ -8,7 +8,7 @@ import { useWrite } from "../ui/write.ts";
 import { useWorkspace } from "../workspace.ts";
 
 export const EFFECTS = {
-    turn: "The selected turn is deleted. Memories that were extracted from it remain.",
+    turn: "The selected turn is deleted, with its answer and the memories that came only from them.",
     conversation: "All its turns are deleted, with the memories that came only from it.",
 };
 

@@ -6,7 +6,7 @@ import { pageOfSection } from "../documents/api.ts";
 import { SectionText } from "../documents/Section.tsx";
 import { hasOwnLabel, isOpenConflict, merge, titleOf, typeOf } from "../graph/model.ts";
 import { useMayWrite } from "../project/names.ts";
-import { undoOf } from "../trash/load.ts";
+import { undoOf, undoOfBatches } from "../trash/load.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
 import { fetchPages, useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
@@ -25,7 +25,7 @@ import { AlsoSaid } from "./AlsoSaid.tsx";
 import { CreateLink } from "./CreateLink.tsx";
 import { EditMemory } from "./EditMemory.tsx";
 import { Evidence } from "./Evidence.tsx";
-import { deleteMemory, SourceChoice } from "./sources.tsx";
+import { type Deleted, deleteMemory, SourceChoice } from "./sources.tsx";
 import { Versions } from "./Versions.tsx";
 
 const HISTORY_PAGES_MAX = 5;
@@ -190,13 +190,15 @@ function Actions({ memory, reload }: { memory: FullMemory; reload: () => void })
     const canWrite = useMayWrite()(memory.project);
     const [dialog, setDialog] = useState<"edit" | "delete">();
     const [withSources, setWithSources] = useState(false);
-    const close = () => setDialog(undefined);
+const [messages, setMessages] = useState<string[]>([]);
+const close = () => {
+    setDialog(undefined);
+    setMessages([]);
+};
     useShortcut("e", canWrite && (() => setDialog("edit")));
 
     const remove = async () => {
-        let turns: number;
-        try {
-            turns = await deleteMemory(memory, withSources);
+        let deleted: Deleted; try { deleted = await deleteMemory(memory, withSources, messages);
         } catch (error) {
             if (!(error instanceof ApiError && error.code === "version_conflict")) throw error;
             reload();
@@ -204,7 +206,8 @@ function Actions({ memory, reload }: { memory: FullMemory; reload: () => void })
                 cause: error,
             });
         }
-        const undo = turns ? undefined : await undoOf(memory.id, memory.project, changed);
+        const { turns, batches } = deleted;
+const undo = turns ? undoOfBatches(batches, changed) : await undoOf(memory.id, memory.project, changed);
         navigate(toMemory());
         changed(turns ? `Memory and ${count(turns, "turn")} deleted.` : "Memory deleted.", undo);
     };
@@ -230,7 +233,7 @@ function Actions({ memory, reload }: { memory: FullMemory; reload: () => void })
                         Its versions and links go too. If it is only out of date, edit it and set “Valid until” instead.
                     </p>
                     <UndoNote projects={[memory.project]} />
-                    <AlsoSaid id={memory.id} text={memory.content} />
+                    <AlsoSaid id={memory.id} text={memory.content} chosen={messages} onChange={setMessages} />
                     {memory.evidence_records?.some((evidence) => evidence.turn_id) && (
                         <SourceChoice value={withSources} onChange={setWithSources} />
                     )}

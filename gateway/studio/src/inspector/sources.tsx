@@ -1,12 +1,14 @@
 // A deleted memory's text stays in the turns that it came from.
-import { ApiError, hasStatus, memoryPath, PAGE_BUDGET, patiently, request, tool, turnPath } from "../api/client.ts";
-import type { FullMemory } from "../api/types.ts";
+import { ApiError, hasStatus, PAGE_BUDGET, patiently, tool } from "../api/client.ts";
 import { fetchPages } from "../ui/async.ts";
 import { Checkbox } from "../ui/fields.tsx";
 
 export function SourceChoice(props: { value: boolean; onChange: (value: boolean) => void }) {
     return <Checkbox {...props}>Also delete the source turns, which otherwise stay in their conversation</Checkbox>;
 }
+
+/** The most items that one call deletes. */
+const DELETED_AT_ONCE = 50;
 
 /** Kept until all are deleted, because a retry can no longer read them from the memory. */
 const unfinished = new Map<string, string[]>();
@@ -18,20 +20,34 @@ async function sourcesOf(memory_id: string): Promise<string[]> {
     return pages.flatMap((page) => page.entries).map((entry) => entry.transcript_id);
 }
 
-/** Returns the number of source turns. If any deletion is held for approval, it requests the others and then throws that. */
-export async function deleteMemory({ id, version }: FullMemory, withSources: boolean): Promise<number> {
-    const turns = withSources ? (unfinished.get(id) ?? (await sourcesOf(id))) : [];
-    if (withSources) unfinished.set(id, turns);
+export interface Deleted {
+    turns: number;
+    /** What an undo restores. It is empty for a note that went alone, and where the trash is off. */
+    batches: number[];
+}
+
+/** If any part is held for approval, it requests the others and then throws that. */
+export async function deleteMemory(
+    { id, version }: { id: string; version?: number },
+    withSources: boolean,
+    messages: string[] = [],
+): Promise<Deleted> {
+    const sources = withSources ? (unfinished.get(id) ?? (await sourcesOf(id))) : [];
+    if (withSources) unfinished.set(id, sources);
+    const turns = [...new Set([...sources, ...messages])];
+    const batches = [];
     let held: ApiError | undefined;
-    for (const path of [`${memoryPath(id)}?expected_version=${String(version)}`, ...turns.map(turnPath)]) {
+    for (let start = 0; start === 0 || start < turns.length; start += DELETED_AT_ONCE) {
+        const also = turns.slice(start, start + DELETED_AT_ONCE);
         try {
-            await patiently(() => request("DELETE", path));
+            const { batch } = await patiently(() => tool("delete_node", { node_id: id, also, expected_version: version }));
+            if (typeof batch === "number") batches.push(batch);
         } catch (error) {
             if (error instanceof ApiError && error.code === "pending_approval") held = error;
-            else if (!hasStatus(error, 404)) throw error;
+            else if (turns.length || !hasStatus(error, 404)) throw error;
         }
     }
     unfinished.delete(id);
     if (held) throw held;
-    return turns.length;
+    return { turns: turns.length, batches };
 }

@@ -85,6 +85,15 @@ export async function undoOf(id: string, project: string | undefined, report: (m
     return days ? undo : undefined;
 }
 
+/** The action that takes back a deletion of several items. */
+export function undoOfBatches(batches: number[], report: (message: string) => void) {
+    const undo = async () => {
+        for (const batch of batches) await restoreBatch(batch);
+        report("Restored.");
+    };
+    return batches.length ? undo : undefined;
+}
+
 export async function restoreBatch(batch: number): Promise<void> {
     const steps = takeOut("restore", { batch });
     while (!(await steps.next()).done);

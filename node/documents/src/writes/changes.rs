@@ -31,7 +31,10 @@ impl Writer<'_, '_> {
             }
             (_, Some(memory)) => self.overrule(stored, memory, section),
             (_, None) => {
-                self.notice(NoticeKind::CorrectionEnded, stored.id, None, Some(&section));
+                let mut remains = stored.digests.iter().flat_map(|digest| self.matching.alike(*digest));
+                if !remains.any(|unit| self.matching.is_withheld(unit)) {
+                    self.notice(NoticeKind::CorrectionEnded, stored.id, None, Some(&section));
+                }
                 self.note_rewritten(stored);
                 self.store(section, false);
             }
@@ -55,7 +58,7 @@ impl Writer<'_, '_> {
                 kept.place.revised_at = stored.place.revised_at;
                 self.revise(stored, memory, kept, false);
             }
-            (Some(Correction::Deleted | Correction::Erased), _) => {
+            (Some(Correction::Deleted | Correction::Erased), _) if !self.matching.ends_deletions => {
                 self.notice(NoticeKind::Withheld, stored.id, None, None)
             }
             _ => {
@@ -111,10 +114,6 @@ impl Writer<'_, '_> {
     pub(super) fn drop_section(&mut self, stored: &StoredSection) {
         self.report_departure(stored);
         let Some(memory) = &stored.memory else {
-            if self.import.source.is_named() && stored.correction == Some(Correction::Deleted) && !stored.is_rewritten()
-            {
-                self.notice(NoticeKind::CorrectionEnded, stored.id, None, None);
-            }
             return self.note_rewritten(stored);
         };
         if self.import.source.is_named() {

@@ -7,11 +7,11 @@ use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::Role;
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::graph::transcript::Turn;
-use waggle_domain::state::curation::is_only_curated;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::extract::mask_own_output;
 use waggle_language::text::cues::informative_terms;
 use waggle_language::text::{speaker_of, word_terms};
+use waggle_language::wording::Wording;
 
 use super::episodes::episode;
 use super::request::{Context, Request};
@@ -143,12 +143,16 @@ fn source_terms(cx: &Context<'_>, turn: &Turn, memory: &Memory) -> BTreeSet<Stri
         .collect()
 }
 
-/// Whether somebody has reworded a rule that a turn stated. That may have changed its sense, or only its spelling.
+/// Whether somebody has swapped a word of a rule that a turn stated. Any word of a rule may carry its sense.
 pub fn was_corrected(rows: TenantRows<'_>, request: &Request, turn: &Turn) -> bool {
     let is_reworded = |memory: Memory| {
         let memory = rows.line(&memory).continuation().unwrap_or(memory);
-        memory.text_version > 1
-            && (memory.attributes().is_binding(memory.kind) || !is_only_curated(&memory) && rows.is_of_episode(turn))
+        if memory.text_version <= 1 || !memory.attributes().is_binding(memory.kind) {
+            return false;
+        }
+        let present = Wording::of(&memory.content);
+        let mut versions = rows.versions(memory.id, PARTS_MAX).into_iter();
+        versions.any(|earlier| present.changes_a_word_of(&Wording::of(&earlier.content)))
     };
     let mut memories = turn.memories.iter().take(PARTS_MAX).filter_map(|id| rows.memory(*id));
     request.recorded_by().is_none() && memories.any(is_reworded)

@@ -14,14 +14,6 @@ use super::request::Context;
 /// changes nothing, if the whole turn should be marked instead. A reply outside an episode is only ever marked.
 pub(super) fn remove_or_mark(cx: &Context<'_>, turn: &mut Turn) -> bool {
     let is_coding = CODING_CLIENTS.contains(&turn.scope.agent_id.as_str());
-    let has_closed = |project: &str| {
-        cx.rows
-            .project(project)
-            .is_some_and(|project| project.counters.memories_closed > 0)
-    };
-    if !is_coding && !has_closed(&turn.scope.project) {
-        return false;
-    }
     let ranges = match turn.role {
         Role::User if is_coding => cx.ended().passages(turn, &exchange::memories(cx, turn)),
         Role::Assistant => [repetitions(cx, turn), cx.ended().quotations(turn)].concat(),

@@ -1,4 +1,4 @@
-//! The parts of a turn that say what has been retired or replaced since.
+//! The parts of a turn that say what has been retired, replaced or corrected since.
 
 use std::ops::Range;
 
@@ -7,9 +7,10 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::graph::transcript::Turn;
-use waggle_domain::state::curation::is_only_curated;
+use waggle_domain::state::curation::{is_extracted, is_only_curated};
 use waggle_domain::state::tables::Form;
 use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::correction::Correction;
 use waggle_language::fragment::sentences;
 use waggle_language::read::{StatementInput, read_statement};
 use waggle_language::text::cues::informative_terms;
@@ -45,11 +46,7 @@ impl Ended<'_> {
     /// turn whole, because questions about the past need it.
     pub fn is_in_part_of(self, turn: &Turn) -> bool {
         let project = turn.scope.project_key();
-        let has_closed = self
-            .rows
-            .project(&project)
-            .is_some_and(|row| row.counters.memories_closed > 0);
-        if !has_closed || CODING_CLIENTS.contains(&turn.scope.agent_id.as_str()) {
+        if CODING_CLIENTS.contains(&turn.scope.agent_id.as_str()) {
             return false;
         }
         let has_ended = |turn: &Turn| self.memories(turn).iter().any(|memory| self.has_ended(turn, memory));
@@ -74,7 +71,18 @@ impl Ended<'_> {
         let memory = continuation.as_ref().unwrap_or(memory);
         // Notes are reworded all the time, which says nothing about the episodes that they cite.
         let is_note = is_only_curated(memory) && CODING_CLIENTS.contains(&turn.scope.agent_id.as_str());
-        !is_note && memory.state_at(self.at) == State::Closed
+        !is_note && (memory.state_at(self.at) == State::Closed || self.is_corrected(turn, memory))
+    }
+
+    /// Whether an edit has given a memory another value than the one that it took from a turn.
+    fn is_corrected(self, turn: &Turn, memory: &Memory) -> bool {
+        if memory.text_version <= 1 || is_only_curated(memory) || is_extracted(memory) {
+            return false;
+        }
+        self.rows.evidence_of(memory, PARTS_MAX).iter().any(|(_, evidence)| {
+            evidence.turn.as_ref().is_some_and(|span| span.turn == turn.id)
+                && Correction::of(&evidence.text, &memory.content, evidence.observed_at).is_some()
+        })
     }
 
     /// The parts of a turn on which a memory rests.

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use waggle_domain::base::owner::PersonId;
+use waggle_domain::governance::members::Member;
 use waggle_domain::governance::permissions::Permissions;
 use waggle_domain::governance::projects::Membership;
 use waggle_domain::governance::viewer::Viewer;
@@ -59,6 +61,18 @@ impl Rights {
                 self.permissions = self.permissions.as_ref().map(Permissions::with_writable_transcripts);
             }
         }
+    }
+
+    /// The person or service whose credential made the call.
+    pub(crate) fn holder(&self) -> Option<&PersonId> {
+        self.membership
+            .as_ref()?
+            .member_as
+            .iter()
+            .find_map(|member| match member {
+                Member::Person(id) => Some(id),
+                Member::Group(_) | Member::ProviderGroup(_) => None,
+            })
     }
 
     /// The projects in which hooks or a file will record the result of the call.

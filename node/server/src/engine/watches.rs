@@ -7,8 +7,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use waggle_domain::base::id::{MemoryId, RequestId, TenantId};
+use waggle_domain::base::id::{MemoryId, Principal, RequestId, TenantId, TurnId};
 use waggle_domain::base::time::Millis;
+use waggle_domain::governance::erasure::Target;
 use waggle_domain::state::forget::Watches;
 
 /// One tenant's agents cannot push out the watches of another.
@@ -22,6 +23,8 @@ const KEPT_MAX: i64 = Millis::DAY;
 pub(crate) struct Watch {
     /// A hash of the person or service, and of the end user for whom it called.
     pub(crate) owner: u64,
+    /// The credential that made the call.
+    pub(crate) author: Principal,
     pub(crate) at: Millis,
     /// The private note, or the first deleted item, which may be a turn.
     pub(crate) item: MemoryId,
@@ -36,10 +39,13 @@ pub(crate) struct Watch {
     pub(crate) whole_exchanges: WholeExchanges,
 }
 
-/// A watch without a quote may refuse one chat, and only the next.
+/// A watch without a quote may refuse one chat.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) enum NextChat {
+    /// Only the very next one.
     Awaited,
+    /// The first similar one, because an earlier leader had the quote and may have seen other chats.
+    AwaitedAgain,
     /// This call has brought it, and may still fail. Its agent would then retry without having heard of a refusal.
     Refusing(Option<RequestId>),
     /// This call has told the agent.
@@ -49,7 +55,7 @@ pub(crate) enum NextChat {
 
 impl NextChat {
     pub(crate) fn is_open(&self) -> bool {
-        matches!(self, Self::Awaited | Self::Refusing(_))
+        matches!(self, Self::Awaited | Self::AwaitedAgain | Self::Refusing(_))
     }
 
     /// For a new watch with this quote.
@@ -83,6 +89,14 @@ impl WholeExchanges {
 }
 
 impl Watch {
+    /// Whether an erasure of these targets takes one of its items.
+    pub(crate) fn is_among(&self, targets: &[Target]) -> bool {
+        self.statements.iter().any(|(item, _)| {
+            let turn = TurnId::from_bytes(item.bytes());
+            targets.contains(&Target::Memory(*item)) || targets.contains(&Target::Turn(turn))
+        })
+    }
+
     /// Whether both stand for the same call.
     pub(crate) fn is(&self, other: &Self) -> bool {
         (self.owner, self.item, self.at) == (other.owner, other.item, other.at)
@@ -153,9 +167,13 @@ impl RecentWatches {
         own.filter(|watch| watch.owner == owner).cloned().collect()
     }
 
-    /// An erasure must leave its text nowhere, and nothing tells which quote has it.
-    pub(crate) fn drop_tenant(&self, tenant: &TenantId) {
-        self.0.lock().remove(tenant);
+    /// An erasure must leave its text nowhere. The other watches stay, because their requests are still to be hidden.
+    pub(crate) fn drop_erased(&self, tenant: &TenantId, is_erased: impl Fn(&Watch) -> bool) {
+        // Judging reads rows, for which other tenants' calls should not wait.
+        let own = self.0.lock().get(tenant).cloned().unwrap_or_default();
+        for watch in own.iter().filter(|watch| is_erased(watch)) {
+            self.remove(tenant, watch);
+        }
     }
 
     /// Drops what is a day old, and the watches of tenants whose erasures this node would no longer see.
@@ -174,6 +192,7 @@ mod tests {
     fn watch(owner: u64, at: i64) -> Watch {
         Watch {
             owner,
+            author: Principal("key:k1".to_owned()),
             at: Millis(at),
             item: MemoryId::from_bytes([1; 16]),
             private_project: None,
@@ -205,7 +224,9 @@ mod tests {
         recent.expire(Millis(Millis::DAY + 38), |_| true);
         assert_eq!((recent.of(&acme, 1).len(), recent.of(&acme, 2).len()), (0, 1));
 
-        recent.drop_tenant(&acme);
+        recent.drop_erased(&acme, |watch| watch.owner == 1);
+        assert_eq!(recent.of(&acme, 2).len(), 1);
+        recent.drop_erased(&acme, |watch| watch.owner == 2);
         recent.update(&acme, &watch(2, 39));
         assert!(recent.of(&acme, 2).is_empty());
     }

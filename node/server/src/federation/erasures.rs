@@ -104,13 +104,16 @@ impl Feed<'_> {
             .await?;
             let erasure = Erasure {
                 tenant: self.tenant.clone(),
-                step: Step::Remove(targets),
+                step: Step::Remove(targets.clone()),
             };
             self.site
                 .engine
                 .execute(self.shard, Command::Erasure(Box::new(erasure)))
                 .await?;
-            self.site.engine.watches.drop_tenant(&self.tenant);
+            self.site
+                .engine
+                .watches
+                .drop_erased(&self.tenant, |watch| watch.is_among(&targets));
         }
         if !keys.is_empty() {
             self.propose(&self.peer, Action::Erase { keys, relayed }).await?;

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{MemoryId, TurnId};
 use waggle_domain::base::removal_flag::RemovalFlag;
 use waggle_domain::base::statement::Fingerprint;
@@ -132,6 +133,9 @@ impl Notices {
         let erased = BTreeSet::from_iter(erased.map(|shipped| shipped.record.key));
         parts.retain(|found| erased.contains(&RecordKey::Memory(found.section)));
         parts.retain(|found| tombstones.contains(&found.section) && rows.sharing(peer).is_office());
+        if rows.format() < FormatVersion::TENTH {
+            parts.iter_mut().for_each(|found| found.text = None);
+        }
         let deleted = self.deleted.as_chunks().0.iter().map(|id| MemoryId::from_bytes(*id));
         let deleted = deleted
             .filter(|id| tombstones.remove(id))

@@ -24,6 +24,7 @@ use super::registry::decode_policy;
 use super::{Site, refusal, status};
 use crate::engine::Engine;
 use crate::error::CallError;
+use crate::guards::{erased_texts, redaction};
 
 /// How long a pull waits for a change. Below the timeout of a call between nodes.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(2);
@@ -54,6 +55,7 @@ impl Feed<'_> {
             }
             Kind::Erased(page) => return self.take_erasures(page).await,
             Kind::NoteImports(imports) => self.note_imports(&imports).await?,
+            Kind::KeepErasedTexts(records) => self.keep_erased_texts(&records).await?,
             Kind::Deletions(request) => return self.deletions(request).await,
             Kind::NotReceiving(is_so) => self.note_not_receiving(is_so).await?,
             Kind::Install(policy) => reply.scanning = self.install(decode_policy(&policy)?).await?,
@@ -190,6 +192,7 @@ impl Feed<'_> {
                             batch.has_facts = true;
                             notices::attach(rows, peer, batch);
                         }
+                        super::erased_texts::attach(rows, peer, &asked, &mut response);
                         response
                     }),
                     rows.peer_state(peer),
@@ -224,7 +227,8 @@ impl Feed<'_> {
                 {
                     self.propose(&self.peer, Action::Acknowledge(from)).await?;
                 }
-                if from == batch.head && batch.from == pull.from && !pull.large && Instant::now() < deadline {
+                let is_level = from == batch.head && batch.from == pull.from && response.erased_texts_version.is_none();
+                if is_level && !pull.large && Instant::now() < deadline {
                     tokio::time::sleep(POLL_EVERY).await;
                     while handle.answered_index() == seen && handle.leads() && Instant::now() < deadline {
                         tokio::time::sleep(POLL_EVERY).await;
@@ -275,10 +279,10 @@ impl Feed<'_> {
                 is_valid_vector,
             }
             .prepare(merge)
-            .map(|batch| batch.map(|batch| crate::guards::redaction::screen(engine, rows, batch)))
+            .map(|batch| batch.map(|batch| redaction::screen(engine, rows, batch)))
         });
-        let batch = match prepared.await? {
-            Ok(Some(batch)) => batch,
+        let (batch, erased) = match prepared.await? {
+            Ok(Some(screened)) => screened,
             Ok(None) => {
                 return Ok(Reply {
                     recover: true,
@@ -289,6 +293,9 @@ impl Feed<'_> {
         };
         if batch.records.iter().any(|shipped| !shipped.record.is_deleted()) {
             self.check_room()?;
+        }
+        if let Some(event) = erased_texts::audit_command(&self.tenant, &erased, &format!("site:{}", self.peer)) {
+            self.site.engine.execute(self.shard, event).await?;
         }
         let records = batch.records.iter().map(|shipped| shipped.record.key);
         let keys: Vec<RecordKey> = records.chain(batch.refused.iter().map(|(key, _)| *key)).collect();

@@ -10,13 +10,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::time::Millis;
 use waggle_domain::federation::{Batch, Refusal};
 use waggle_domain::governance::projects::PolicyView;
 use waggle_domain::governance::redaction::SECTION;
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_formats::redaction::{Error, Pass, Texts};
+use waggle_formats::redaction::{ErasedTexts, Error, Pass, Texts};
 use waggle_proto::wire::ObserveReply;
 
+use super::erased_texts;
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
@@ -96,17 +98,21 @@ pub(crate) async fn redact<R: Redactable>(
     mut request: R,
 ) -> Result<(R, usize), CallError> {
     let bytes = request.encoded_len();
-    call.engine
-        .with_text(&call.flow, bytes, move |engine| {
-            let masked = with_pass(engine, &policies, Texts::New, |pass| -> Result<usize, Error> {
-                for project in &projects {
-                    request.redact(pass, project)?;
-                }
-                Ok(pass.masked() - pass.private())
-            })?;
-            Ok((request, masked))
-        })
-        .await
+    let erased = erased_texts::load(call, call.is_import).await?;
+    let texts = Arc::clone(&erased);
+    let redacted = call.engine.with_text(&call.flow, bytes, move |engine| {
+        let masked = with_pass(engine, &policies, Texts::New, |pass| -> Result<usize, Error> {
+            pass.mask_erased(&texts, Millis(0));
+            for project in &projects {
+                request.redact(pass, project)?;
+            }
+            Ok(pass.masked() - pass.private())
+        })?;
+        Ok((request, masked))
+    });
+    let redacted = redacted.await?;
+    erased_texts::audit(call, &erased).await?;
+    Ok(redacted)
 }
 
 /// Runs `work` with a pass that has a time limit, and counts its matches. Blocks.
@@ -126,11 +132,14 @@ pub(crate) fn with_pass<T>(
     result
 }
 
-/// Moves the records of a peer's batch that would be masked or refused here to its quarantine, which keeps no text. Blocks.
-pub(crate) fn screen(engine: &Engine, rows: TenantRows<'_>, mut batch: Batch) -> Batch {
+/// Moves the records of a peer's batch that would be masked or refused here to its quarantine, which keeps no text. Also returns
+/// the matches of erased texts. Blocks.
+pub(crate) fn screen(engine: &Engine, rows: TenantRows<'_>, mut batch: Batch) -> (Batch, Arc<ErasedTexts>) {
     let policies = rows.policy_view();
-    if policies.settings.has_section(SECTION) {
+    let erased = Arc::new(ErasedTexts::new(rows.erased_texts()));
+    if policies.settings.has_section(SECTION) || !erased.is_empty() {
         with_pass(engine, &policies, Texts::Stored, |pass| {
+            pass.mask_erased(&erased, Millis(0));
             for shipped in std::mem::take(&mut batch.records) {
                 if pass.admits(&shipped.record) {
                     batch.records.push(shipped);
@@ -140,5 +149,5 @@ pub(crate) fn screen(engine: &Engine, rows: TenantRows<'_>, mut batch: Batch) ->
             }
         });
     }
-    batch
+    (batch, erased)
 }

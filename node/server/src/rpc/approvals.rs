@@ -84,6 +84,15 @@ async fn decide(engine: &Arc<Engine>, mut request: DecideApprovalRequest) -> Res
         let approver = call.with_access(ReadAccess::ApprovedWrite);
         if let Some(held) = &held {
             Box::pin(super::prompt_links::after_approval(&approver, held)).await;
+            if let Command::UpdateMemory(update) = &held.command
+                && let Err(error) = Box::pin(super::repetitions::replace(&approver, update.id)).await
+            {
+                tracing::warn!(
+                    ?error,
+                    approval = id,
+                    "an approved edit was stored, but its repetitions were not replaced"
+                );
+            }
         }
         if let Some(Entry {
             principal,

@@ -6,6 +6,7 @@ mod project_names;
 mod restore_tenant;
 mod retention;
 pub(crate) mod selection;
+mod texts;
 pub(super) mod trash;
 
 use std::sync::Arc;
@@ -18,7 +19,9 @@ use waggle_proto::wire::erasure_service_server::ErasureService;
 use waggle_proto::wire::{
     CallContext, EraseReply, EraseRequest, ErasureStatusReply, ErasureStatusRequest, RetentionReply, RetentionRequest,
 };
-use waggle_proto::wire::{RestoreTenantReply, RestoreTenantRequest, TrashReply, TrashRequest};
+use waggle_proto::wire::{
+    ErasedTextsReply, ErasedTextsRequest, RestoreTenantReply, RestoreTenantRequest, TrashReply, TrashRequest,
+};
 
 use crate::call::{Call, ReadAccess};
 use crate::engine::Engine;
@@ -89,6 +92,12 @@ impl ErasureService for ErasureCalls {
                 ..status(&call, &self.scrubs, self.site.peer_names()).await?
             },
         }))
+    }
+
+    async fn erased_texts(&self, request: Request<ErasedTextsRequest>) -> Result<Response<ErasedTextsReply>, Status> {
+        let request = request.into_inner();
+        let call = self.begin(request.context).await?;
+        Ok(Response::new(texts::list(&call, &request.lift).await?))
     }
 
     async fn retention(&self, request: Request<RetentionRequest>) -> Result<Response<RetentionReply>, Status> {

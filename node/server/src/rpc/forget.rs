@@ -31,6 +31,7 @@ use crate::guards::access::WriteAccess;
 pub(super) use arrivals::{Screened, after_chat, after_episode, before_chat, before_episodes, is_watched};
 use compare::Statements;
 use plan::Plan;
+pub(super) use plan::is_only_derived;
 pub(crate) use plan::repetitions_of;
 pub(super) use private::{Privacy, after_note};
 pub(super) use rules::Message;
@@ -43,10 +44,10 @@ const TURN_TERMS_MIN: usize = 3;
 /// Of a text in the reply.
 const EXCERPT_BYTES: usize = 400;
 
-/// A person's hooks and apps have different credentials, so watches belong to the person.
+/// A person's hooks and apps have different credentials, and a service has several keys. So watches belong to the person or service.
 fn owner(call: &Call) -> u64 {
-    let person = call.rights.viewer.person.as_ref().map(ToString::to_string);
-    let name = person.unwrap_or_else(|| call.principal.0.clone());
+    let holder = call.rights.holder().map(ToString::to_string);
+    let name = holder.unwrap_or_else(|| call.principal.0.clone());
     Watches::key(&name, call.rights.viewer.end_user.as_deref())
 }
 
@@ -75,7 +76,6 @@ pub(super) fn check_quote(quote: Option<&str>) -> Result<(), CallError> {
 
 /// Precedes the deletion of one memory. The spans hide nothing until that is gone, so it may still be refused or wait for approval.
 pub(super) async fn hide_repetitions(call: &Call, id: MemoryId) -> Result<(), CallError> {
-    call.linearize().await?;
     let Some(memory) = call.read_few(move |_, rows| Ok(rows.resolved(id))).await? else {
         return Ok(());
     };
@@ -103,10 +103,12 @@ fn find(rows: TenantRows<'_>, named: &[MemoryId]) -> Result<(Vec<Memory>, Vec<Tu
     Ok((memories, turns))
 }
 
-/// Why an agent deletes.
+/// Why somebody deletes.
 pub(super) enum Reason {
+    /// A person or a program names what is to go, and no other conversation is searched.
+    Unstated,
     WrongOrOutdated,
-    /// With the user's words, which are empty if the agent quoted none. A call without a reason counts as this.
+    /// With the user's words, which are empty if the agent quoted none. An agent's call without a reason counts as this.
     AskedToForget(String),
 }
 
@@ -139,6 +141,7 @@ async fn watch_for(
     };
     Ok(Watch {
         owner: owner(call),
+        author: call.principal.clone(),
         at: call.engine.clock.wall(),
         item,
         private_project: None,
@@ -168,7 +171,7 @@ async fn forget_in_exchanges(call: &Call, plan: &mut Plan, watch: Watch) -> Resu
     Ok(())
 }
 
-/// An agent's deletion of memories and turns.
+/// Deletes memories and turns as one batch, with what came only from the turns.
 pub(super) async fn handle(call: &Call, named: Vec<MemoryId>, reason: Reason) -> Result<DeleteMemoryReply, CallError> {
     if named.len() > IDS_PER_CALL_MAX + 1 {
         return Err(CallError::invalid("also", format!("at most {IDS_PER_CALL_MAX} ids")));
@@ -183,11 +186,14 @@ pub(super) async fn handle(call: &Call, named: Vec<MemoryId>, reason: Reason) ->
         reader.read(move |_, rows| find(rows, &named)).await?
     };
     let mut plan = Plan::new(call);
+    plan.is_plain = matches!(reason, Reason::Unstated);
     for memory in &memories {
         plan.add_memory(memory.id);
         plan.hide_repetitions(call, memory).await?;
-        let stored_at = plan.note_own_evidence(call, memory).await?;
-        plan.hide_where_stored(call, memory, &stored_at).await?;
+        if !plan.is_plain {
+            let stored_at = plan.note_own_evidence(call, memory).await?;
+            plan.hide_where_stored(call, memory, &stored_at).await?;
+        }
     }
     let mut watch = None;
     if let Reason::AskedToForget(quote) = &reason {
@@ -230,6 +236,8 @@ pub(super) async fn handle(call: &Call, named: Vec<MemoryId>, reason: Reason) ->
 
     let named = plan.command.turns.iter().copied().map(ErasedId::from);
     let named = Vec::from_iter(named.chain(plan.command.memories.iter().copied().map(ErasedId::from)));
+    let others = named.iter().filter(|id| **id != first.into());
+    let also_deleted = Vec::from_iter(others.map(|id| id.bytes().to_vec()));
     let all = call.with_access(ReadAccess::WholeTenant);
     let batch = all.read(move |_, rows| {
         let entries: Option<Vec<_>> = named.iter().map(|id| rows.trash_entry(*id)).collect();
@@ -265,7 +273,9 @@ pub(super) async fn handle(call: &Call, named: Vec<MemoryId>, reason: Reason) ->
             deleted_links: tombstone.as_ref().map_or(0, |gone| gone.deleted_links),
             turns_kept: tombstone.as_ref().map_or(0, |gone| gone.turns_kept),
             receipt: tombstone.map(|gone| gone.receipt).unwrap_or_default(),
-            forgotten: Some(forgotten),
+            forgotten: (!plan.is_plain).then_some(forgotten),
+            also_deleted,
+            batch,
         })
     })
     .await

@@ -70,10 +70,12 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: HandoffRequest) -> Res
     let access = WriteAccess::of(&handoff.call).await?;
     access.require_membership(&handoff.scope.project)?;
     let given = (request.messages, request.first_position);
+    let is_stored = !request.dry_run && !request.lists_new;
     let cleaned = Box::pin(cleaning::clean(
         &handoff.call,
         &handoff.scope,
         given,
+        is_stored,
         &mut handoff.reply,
     ))
     .await?;

@@ -65,12 +65,28 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TranscriptsRequest) ->
             let id = turn_id("transcript_id", &delete.transcript_id)?;
             reply.transcripts = described(&call, vec![id]).await?;
             if !reply.transcripts.is_empty() {
-                call.propose_always(command(&call, TurnChange::Delete(vec![id])))
-                    .await?;
+                reply.also_deleted = Box::pin(delete_turn(&call, id, delete.alone)).await?;
             }
         }
     }
     Ok(reply)
+}
+
+/// Returns the IDs of what went with the turn.
+async fn delete_turn(call: &Call, id: TurnId, is_alone: bool) -> Result<Vec<Vec<u8>>, CallError> {
+    let is_damaged = match call.read(move |_, rows| Ok(waggle_recall::turns::read(rows, id))).await {
+        Ok(_) => false,
+        Err(error) if error.is_transient() => return Err(error),
+        // Its exchange cannot be told without its text, and it must be deletable all the same.
+        Err(_) => true,
+    };
+    if is_alone || is_damaged {
+        call.propose_always(command(call, TurnChange::Delete(vec![id]))).await?;
+        return Ok(Vec::new());
+    }
+    let named = vec![MemoryId::from_bytes(id.bytes())];
+    let deleted = super::forget::handle(call, named, super::forget::Reason::Unstated).await?;
+    Ok(deleted.also_deleted)
 }
 
 pub(super) fn turn_id(field: &str, bytes: &[u8]) -> Result<TurnId, CallError> {

@@ -82,6 +82,10 @@ pub(super) async fn handle(
             &"the outcome is of another command",
         ));
     };
+    if request.content.is_some() {
+        let replaced = Box::pin(super::repetitions::replace(&call, id)).await;
+        replaced.map_err(CallError::after_a_part)?;
+    }
     let mut privacy = super::forget::Privacy::default();
     if request.content.is_some() && super::forget::may_hide(&call, request.request.as_deref()) {
         let hidden = Box::pin(hide_if_private(&call, id, request.request.as_deref())).await;

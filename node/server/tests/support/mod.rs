@@ -119,6 +119,7 @@ impl Hosted {
             any_replica: false,
             is_agent: false,
             is_for_team: false,
+            is_import: false,
         }
     }
 

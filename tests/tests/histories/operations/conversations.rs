@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::{notes, removal};
 use crate::history::{DoesNotApply, History, applies_if};
-use crate::model::{CROSSING, Fate, Form, Mark, SERVICE, Statement};
+use crate::model::{CROSSING, Fate, Form, Mark, Statement};
 use crate::step::Step;
 
 /// How a request to forget begins if it does not repeat the note.
@@ -148,15 +148,13 @@ pub(super) fn finish_all(history: &mut History) -> Result<()> {
     Ok(())
 }
 
-/// Whether an exchange that must be hidden has yet to be recorded. Only the server's memory has the quote of its request.
-pub(super) fn awaits_request(history: &History) -> bool {
-    let is_request = |one: &Statement| one.has(Fate::Unrecorded) && one.has(Fate::Hidden);
-    history.model.statements.iter().any(is_request)
-}
-
-/// Whether the service is in a conversation. The server compares its exchange only with what the same key has asked for.
-pub(super) fn is_service_talking(history: &History) -> bool {
-    history.conversations.values().any(|one| one.step.who == SERVICE)
+/// Only the server's memory has a quote. After a restart, a request is known by the note's words, which a reworded one lacks.
+pub(super) fn lose_quotes(history: &mut History) {
+    let is_reworded = |one: &Statement| one.has(Fate::Unrecorded) && !one.text.contains(&one.key);
+    let why = "the quote is never stored, and this sentence has only one word of the note";
+    history
+        .model
+        .change(is_reworded, |one| one.doubt_marks(&[Fate::Hidden], why));
 }
 
 pub(super) fn talk(history: &mut History, step: &Step) -> Result<()> {

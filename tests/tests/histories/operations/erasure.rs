@@ -1,28 +1,18 @@
 //! Erasure, which an administrator runs at every site.
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use waggle_tests::company::text;
 
-use super::conversations::awaits_request;
-use crate::exclusions::{Exclusion, exclude};
-use crate::history::{History, applies_if};
-use crate::model::{ADMIN, ANA, BEN, Fate, Form, Mark, Statement};
+use crate::history::{DoesNotApply, History, applies_if};
+use crate::model::{ADMIN, ANA, BEN, Fate, Form, Statement};
 use crate::servers::Refused;
 use crate::step::Step;
 
 const WHOLE: &str = "an erasure takes whole notes and turns, and what rests on them";
 
 fn erase(history: &mut History, selector: &Value, which: impl Fn(&Statement) -> bool) -> Result<()> {
-    exclude(Exclusion::QuoteLost, awaits_request(history))?;
-    let has_left_trash = |one: &Statement| {
-        let is_gone = |mark: &Mark| mark.fate == Fate::Cleared && mark.is_purged;
-        one.form == Form::Section && which(one) && one.marks.iter().any(is_gone)
-    };
-    exclude(
-        Exclusion::SectionLeftTrash,
-        history.model.statements.iter().any(has_left_trash),
-    )?;
+    let mut receipts = Vec::new();
     for site in 0..history.servers.sites.len() {
         let erased = match history.administer(site, "POST /api/admin/erasures", selector) {
             // The second site refuses the ID of a note that it never had.
@@ -33,8 +23,16 @@ fn erase(history: &mut History, selector: &Value, which: impl Fn(&Statement) -> 
             erased["next"].as_str().is_none_or(str::is_empty),
             "one call did not suffice: {erased}"
         );
+        receipts.extend(erased["receipt"].as_str().map(|receipt| (site, receipt.to_owned())));
     }
     let model = &mut history.model;
+    match selector["text"].as_str() {
+        Some(word) => {
+            ensure!(!receipts.is_empty(), "an erased text is not on record");
+            model.on_record.insert(word.to_owned(), receipts);
+        }
+        None => model.has_other_erasure = true,
+    }
     let named = Vec::from_iter(model.statements.iter().filter(|one| which(one)).cloned());
     let mut items = Vec::new();
     for statement in &named {
@@ -53,6 +51,9 @@ fn erase(history: &mut History, selector: &Value, which: impl Fn(&Statement) -> 
     };
     model.change(is_related, |one| one.doubt_marks(&[Fate::Reworded], WHOLE));
     model.mark(is_related, Fate::Erased, Some(WHOLE));
+    let why = "an erasure also takes the quotes that have its words, so their requests count as typed anew";
+    let is_pending = |one: &Statement| is_related(one) && one.has(Fate::Unrecorded);
+    model.change(is_pending, |one| one.doubt_marks(&[Fate::Hidden], why));
     model.mark(|one| which(one) && !one.has(Fate::Unrecorded), Fate::Erased, None);
     Ok(())
 }
@@ -60,6 +61,30 @@ fn erase(history: &mut History, selector: &Value, which: impl Fn(&Statement) -> 
 pub(super) fn by_text(history: &mut History, step: &Step) -> Result<()> {
     let word = history.target(step)?.word;
     erase(history, &json!({"text": word}), |one| one.word == word)
+}
+
+/// Lifts the record of one word at every site.
+pub(super) fn lift(history: &mut History, _: &Step) -> Result<()> {
+    let (word, receipts) = history.model.on_record.pop_first().context(DoesNotApply)?;
+    for (site, receipt) in receipts {
+        history.administer(site, &format!("DELETE /api/admin/erasures/texts/{receipt}"), &json!({}))?;
+    }
+    let is_filed = |one: &Statement| one.word == word && one.form == Form::Section;
+    if history.model.statements.iter().any(is_filed) {
+        let why = "an administrator has lifted its record, and its file still has it";
+        let fates = [
+            Fate::Erased,
+            Fate::Deleted,
+            Fate::Hidden,
+            Fate::Cleared,
+            Fate::Reworded,
+            Fate::Ended,
+        ];
+        history
+            .model
+            .change(|one| one.word == word, |one| one.doubt_marks(&fates, why));
+    }
+    Ok(())
 }
 
 pub(super) fn by_memory(history: &mut History, step: &Step) -> Result<()> {

@@ -3,7 +3,6 @@
 use anyhow::Result;
 use serde_json::{Value, json};
 
-use crate::exclusions::{Exclusion, exclude};
 use crate::history::{History, applies_if, may_be_refused};
 use crate::model::{Fate, Form, Home, Mark, Model, SERVICE, Statement};
 use crate::step::Step;
@@ -44,8 +43,6 @@ pub(super) fn store(history: &mut History, step: &Step) -> Result<()> {
 pub(super) fn store_twin(history: &mut History, step: &Step) -> Result<()> {
     let first = history.target(step)?;
     applies_if(history.model.adds_text(step.who, first.home))?;
-    let says_it = |one: &Statement| one.form == Form::Said && one.author == step.who && one.text.contains(&first.text);
-    exclude(Exclusion::TwinBesideChat, history.model.statements.iter().any(says_it))?;
     let mut twin = history.invent('a', Form::Note, first.home, step.who);
     twin.text = first.text.replace(&first.word, &twin.word);
     twin.key = first.key;

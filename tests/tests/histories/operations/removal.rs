@@ -3,7 +3,6 @@
 use anyhow::{Context, Result};
 use serde_json::json;
 
-use crate::exclusions::{Exclusion, exclude};
 use crate::history::{DoesNotApply, History, applies_if};
 use crate::model::{ADMIN, Fate, Form, Mark, Model, REMOTE, SERVICE, Statement, Who};
 use crate::step::Step;
@@ -55,7 +54,28 @@ pub(super) fn delete_by<T>(
     })?;
     history.model.mark(|one| one.item == note.item, Fate::Deleted, None);
     hide_repetitions(&mut history.model, &note.item);
+    doubt_twins(&mut history.model, note, step.who);
     Ok(())
+}
+
+/// The words of twins are no names, so a chat from just before a note may have been its source in other words.
+fn doubt_twins(model: &mut Model, note: &Statement, who: Who) {
+    let why = "a sentence that differs from a note in one ordinary word may be the note's source";
+    for wording in model.of_item(&note.item) {
+        let is_twin = |one: &Statement| one.key == wording.key && one.word != wording.word && one.author == who;
+        let hidden = Mark {
+            depends_on: Some(note.item.clone()),
+            ..model.new_mark(Fate::Hidden, Some(why))
+        };
+        if wording.author == who {
+            model.add_mark(|one| is_twin(one) && one.form == Form::Said, &hidden);
+            model.mark(
+                |one| is_twin(one) && one.extracted_from.is_some(),
+                Fate::Deleted,
+                Some(why),
+            );
+        }
+    }
 }
 
 /// As a person does in Studio.
@@ -104,6 +124,19 @@ pub(super) fn delete_exchange(history: &mut History, step: &Step) -> Result<()> 
     Ok(())
 }
 
+/// As a person deletes a question in Studio. Its answer goes with it.
+pub(super) fn delete_message(history: &mut History, step: &Step) -> Result<()> {
+    let said = history.target(step)?;
+    // The letters before `m` are the user's.
+    applies_if(said.name.ends_with(|letter| letter < 'm'))?;
+    let route = format!("DELETE /api/transcripts/{}", history.id_of(step.who, &said)?);
+    to_trash(history, step.who, |history| {
+        history.permitted(step.who, said.home, history.call(step.who, &route, &json!({})))
+    })?;
+    remove_exchange(&mut history.model, &said.item);
+    Ok(())
+}
+
 pub(super) fn clear_session(history: &mut History, step: &Step) -> Result<()> {
     let said = history.target(step)?;
     let mut arguments = json!({"session_id": said.item, "confirm": true});
@@ -143,11 +176,14 @@ fn is_rewritten_since(section: &Statement, step: u32) -> bool {
     section.marks.iter().any(is_rewrite)
 }
 
-/// Whether words in another project are hidden while this note is gone.
-fn hides_words_elsewhere(model: &Model, note: &Statement) -> bool {
+/// The sentences in other projects that are hidden while this note is gone.
+fn hidden_elsewhere(model: &Model, note: &Statement) -> Vec<String> {
     let is_its = |mark: &Mark| mark.fate == Fate::Hidden && mark.depends_on.as_ref() == Some(&note.item);
-    let mut others = model.statements.iter().filter(|one| one.home != note.home);
-    others.any(|one| one.marks.iter().any(is_its))
+    let others = model
+        .statements
+        .iter()
+        .filter(|one| one.home != note.home && one.marks.iter().any(is_its));
+    Vec::from_iter(others.map(|one| one.name.clone()))
 }
 
 pub(super) fn undo(history: &mut History, step: &Step) -> Result<()> {
@@ -157,10 +193,7 @@ pub(super) fn undo(history: &mut History, step: &Step) -> Result<()> {
     let is_its = |mark: &Mark| mark.step == number && mark.fate != Fate::Hidden;
     let removed = Vec::from_iter(model.statements.iter().filter(|one| one.marks.iter().any(is_its)));
     applies_if(removed.iter().all(|one| model.writes(who, one.home)))?;
-    exclude(
-        Exclusion::UndoInAnotherProject,
-        removed.iter().any(|note| hides_words_elsewhere(model, note)),
-    )?;
+    let elsewhere = Vec::from_iter(removed.iter().flat_map(|note| hidden_elsewhere(model, note)));
     let said = removed.iter().filter(|one| one.form == Form::Said);
     let words = Vec::from_iter(said.map(|one| one.word.clone()));
     let exchanges = Vec::from_iter(removed.iter().map(|one| Some(one.item.clone())));
@@ -175,6 +208,10 @@ pub(super) fn undo(history: &mut History, step: &Step) -> Result<()> {
         |one| one.item = format!("{} restored", one.name),
     );
     history.model.undo(number);
+    let why = "the words of a request return only for those who can read the restored note";
+    history
+        .model
+        .mark(|one| elsewhere.contains(&one.name), Fate::Hidden, Some(why));
     let tells_of_private = |mark: &Mark| {
         mark.depends_on
             .as_ref()

@@ -3,8 +3,7 @@
 use anyhow::Result;
 use serde_json::json;
 
-use super::{conversations, notes};
-use crate::exclusions::{Exclusion, exclude};
+use super::notes;
 use crate::history::{History, applies_if};
 use crate::model::{ADMIN, CROSSING, Fate, Form, SERVICE, Statement};
 use crate::step::Step;
@@ -12,7 +11,6 @@ use crate::step::Step;
 /// The service gets a new key that has one project alone, under the name that people use for that project today.
 pub(super) fn confine(history: &mut History, step: &Step) -> Result<()> {
     applies_if(history.model.confined_to.is_none() && !history.is_joined)?;
-    exclude(Exclusion::ServiceChangesKey, conversations::is_service_talking(history))?;
     let name = history.name_of(ADMIN, step.project);
     let key = json!({
         "tenant_id": history.tenant,

@@ -6,7 +6,6 @@ use std::ops::Range;
 
 use anyhow::{Context, Result, ensure};
 
-use crate::exclusions::{Exclusion, exclude};
 use crate::history::{DoesNotApply, Forbidden, History, applies_if, may_be_refused, site_of};
 use crate::model::{ADMIN, Fate, Form, Home, Mark, Model, Statement};
 use crate::step::Step;
@@ -125,9 +124,10 @@ fn is_made_in(steps: &Range<u32>, statement: &Statement) -> bool {
     statement.steps.first().is_some_and(|first| steps.contains(first))
 }
 
-/// Whether the importer's site lacks the marks of an erased or deleted section. Marks reach only the sites that had the section.
+/// The sections whose removal the importer's site cannot know of, because it lacks the marks of an erased or deleted section. Marks reach only the sites that had the section.
 /// The other site gets its ID once the link is back, which covers the first path and text.
-fn misses_erasure(history: &History, step: &Step, folder: &Folder) -> bool {
+fn unknown_removals(history: &History, step: &Step, folder: &Folder) -> Vec<Statement> {
+    let mut unknown = Vec::new();
     for section in &folder.0 {
         let Some(one) = history.model.named(&section.statement.name) else {
             continue;
@@ -141,11 +141,11 @@ fn misses_erasure(history: &History, step: &Step, folder: &Folder) -> bool {
             let has_its_id = is_unchanged && steps.end != u32::MAX;
             let is_unknown = (one.marks.iter().any(is_erasure) && !has_its_id) || one.marks.iter().any(is_deletion);
             if is_unknown && site_of(one.author) != site_of(step.who) {
-                return true;
+                unknown.push(one.clone());
             }
         }
     }
-    false
+    unknown
 }
 
 /// The pages that the import left as they were. A page may wait only if something may have been erased.
@@ -158,7 +158,10 @@ fn waiting_pages(history: &History, folder: &Folder, printed: &str) -> Result<BT
             .any(|steps| is_made_in(steps, &section.statement))
     };
     let has_bare_tombstones = history.tenant != "dev" || folder.0.iter().any(is_from_outage);
-    let may_be_erased = has_bare_tombstones || history.model.statements.iter().any(|one| one.has(Fate::Erased));
+    let model = &history.model;
+    // An erasure may reach the other site beside the feed, which does not say that its text is on record.
+    let has_crossed = history.has_second_site() && model.statements.iter().any(|one| one.has(Fate::Erased));
+    let may_be_erased = has_bare_tombstones || model.has_other_erasure || has_crossed;
     let mut pages = BTreeSet::from_iter(folder.pages().into_keys());
     pages.retain(|page| printed.contains(&format!("{page}: the page is held")));
     ensure!(
@@ -171,7 +174,12 @@ fn waiting_pages(history: &History, folder: &Folder, printed: &str) -> Result<BT
 /// Returns whether the folder's change was stored. If the changed page waits, its writer takes the change back.
 fn import_with(history: &mut History, step: &Step, project: Home, folder: Folder, options: &str) -> Result<bool> {
     applies_if(history.model.adds_text(step.who, project))?;
-    exclude(Exclusion::ErasureUnknownAtSite, misses_erasure(history, step, &folder))?;
+    for section in unknown_removals(history, step, &folder) {
+        history.model.doubt_removal(
+            &section,
+            "the importing site never had the section that the other one has removed",
+        );
+    }
     let path = history.servers.path("wiki");
     if path.exists() {
         fs::remove_dir_all(&path)?;
@@ -254,11 +262,9 @@ pub(super) fn release(history: &mut History, step: &Step) -> Result<()> {
     };
     change_page_with(history, &change, &format!("--release {page}"))?;
     for section in folder.0.iter().filter(|section| section.page == page) {
-        let is_its = |one: &Statement| one.word == section.statement.word;
-        let why = "an administrator has released its page";
-        history.model.change(is_its, |one| {
-            one.doubt_marks(&[Fate::Erased, Fate::Deleted, Fate::Hidden], why)
-        });
+        history
+            .model
+            .doubt_removal(&section.statement, "an administrator has released its page");
     }
     Ok(())
 }
@@ -271,22 +277,25 @@ fn change_page_with(history: &mut History, step: &Step, options: &str) -> Result
     let (old, mut folder, position) = section_of(history, step)?;
     applies_if(!folder.0[position].is_dropped)?;
     let page = folder.0[position].page.clone();
-    exclude(
-        Exclusion::FileOverrulesDeletion,
-        step.has("change-beside") && old.has(Fate::Deleted),
-    )?;
-    let was_moved_elsewhere = folder.0[position]
-        .moved_at
-        .is_some_and(|site| site != site_of(step.who));
-    let changes_erased_row = step.has("change-beside") && old.has(Fate::Erased);
-    exclude(
-        Exclusion::ChangeInAnotherPage,
-        changes_erased_row && was_moved_elsewhere,
-    )?;
-    exclude(
-        Exclusion::ErasureBeforeExport,
-        step.has("move-section") && old.has(Fate::Erased) && history.tenant != "dev",
-    )?;
+    let section = &folder.0[position];
+    let was_moved_elsewhere = section.moved_at.is_some_and(|site| site != site_of(step.who));
+    let has_changed = old.steps.first().is_some_and(|first| section.room != *first);
+    let is_deleted = old.has(Fate::Deleted) && !old.has(Fate::Erased);
+    let changes_beside = step.has("change-beside");
+    let why = if is_deleted && changes_beside && section.is_table {
+        Some("a row with another cell is a changed sentence, and only the unchanged ones of a deleted section stay out")
+    } else if is_deleted && has_changed && step.has("move-section") {
+        Some("once a file has changed a deleted section, its sentences stay out only of that page")
+    } else if old.has(Fate::Erased) && changes_beside && was_moved_elsewhere {
+        Some("after an erasure by ID, a changed sentence in another page is new text")
+    } else if old.has(Fate::Erased) && step.has("move-section") && history.tenant != "dev" {
+        Some("an export does not say what was erased by ID, so only the first import afterwards waits")
+    } else {
+        None
+    };
+    if let Some(why) = why {
+        history.model.doubt_removal(&old, why);
+    }
     let new_page = format!("page-{}.md", step.number);
     if step.has("rewrite") {
         folder.0[position].statement = history.invent('a', Form::Section, old.home, step.who);

@@ -2,22 +2,21 @@
 
 use anyhow::{Context, Result};
 use serde_json::json;
+use waggle_tests::company::ALL;
 use waggle_tests::site::eventually;
 
 use super::{access, conversations, removal};
-use crate::exclusions::{Exclusion, exclude};
 use crate::history::{DoesNotApply, History, applies_if, may_be_refused};
 use crate::model::{ADMIN, Fate, Form, Mark, PATTERN, REPOSITORY, SERVICE, Statement, Who, is_personal};
 use crate::step::Step;
 
+const EXPORT: &str = "GET /api/graph/export?format=json";
 const RETENTION_DAYS: i64 = 10;
 /// Longer than retention's period. Two waits are longer than the trash's.
 const WAIT_DAYS: i64 = 20;
 
 fn export_by(history: &History, who: Who) -> Result<String> {
-    history
-        .servers
-        .send(&history.callers[who], "GET /api/graph/export?format=json", &json!({}))
+    history.servers.send(&history.callers[who], EXPORT, &json!({}))
 }
 
 fn import(history: &History, who: Who, file: &str) -> Result<()> {
@@ -127,16 +126,9 @@ pub(super) fn roll_back(history: &mut History, _: &Step) -> Result<()> {
 
 /// The company goes on in another tenant, whose people are new.
 pub(super) fn change_tenant(history: &mut History, step: &Step) -> Result<()> {
-    // An export is made by the service, which must see every open project for that.
-    applies_if(step.has("by-backup") || history.model.confined_to.is_none())?;
     // An export has no settings, so two joined projects would be two again.
     applies_if(step.has("by-backup") || !history.is_joined)?;
-    let is_erased_section = |one: &Statement| one.form == Form::Section && one.has(Fate::Erased);
-    let copies_a_copy = step.has("by-backup") && history.tenant != "dev";
-    exclude(
-        Exclusion::ErasureBeforeExport,
-        copies_a_copy && history.model.statements.iter().any(is_erased_section),
-    )?;
+    let copies_a_copy = history.tenant != "dev";
     conversations::finish_all(history)?;
     let tenant = format!("copy-{}", step.number);
     let mut file = None;
@@ -148,13 +140,30 @@ pub(super) fn change_tenant(history: &mut History, step: &Step) -> Result<()> {
             access::copy_pattern(history);
         }
     } else {
-        file = Some(export_by(history, SERVICE)?);
+        // Only an administrator's export has the records of erased texts, and a service's has nobody's personal memory.
         let operator = history.servers.operator(0)?;
+        let key = json!({"tenant_id": history.tenant, "scopes": ALL, "service": true});
+        let mover = history
+            .servers
+            .wait(operator.issue(&format!("Mover {}", step.number), key))?;
+        file = Some(history.servers.send(&mover, EXPORT, &json!({}))?);
         history
             .servers
             .call(&operator, "POST /api/admin/tenants", &json!({"tenant_id": tenant}))?;
     }
     history.tenant = tenant;
+    if copies_a_copy {
+        let why = "an export does not say what was deleted or erased by ID, and its first import may not have come yet";
+        for section in history
+            .model
+            .statements
+            .clone()
+            .iter()
+            .filter(|one| one.form == Form::Section)
+        {
+            history.model.doubt_removal(section, why);
+        }
+    }
     // The model follows no step that is half done, so a refusal from here on fails the history.
     let entered = enter(history, file);
     entered.map_err(|error| anyhow::anyhow!("the new tenant cannot be used: {error:#}"))
@@ -202,7 +211,7 @@ fn restart_after(history: &mut History, days: i64) -> Result<()> {
 }
 
 pub(super) fn restart(history: &mut History, _: &Step) -> Result<()> {
-    exclude(Exclusion::QuoteLost, conversations::awaits_request(history))?;
+    conversations::lose_quotes(history);
     restart_after(history, 0)
 }
 

@@ -15,7 +15,7 @@ use crate::output::{agrees, print_error};
 
 /// Returns the paths of the pages to release.
 pub(super) fn confirm(
-    sender: &Sender<'_>,
+    sender: &mut Sender<'_>,
     files: &[&File],
     stored: &Pages,
     client: &Client,
@@ -40,7 +40,14 @@ pub(super) fn confirm(
     }
     // An erased section that has moved here holds text too, which must be shown before it is stored.
     let moved = sender.moved_sections(files, stored)?;
-    let held = sender.dry_run(&named, &moved)?.held;
+    let mut held = sender.dry_run(&named, &moved)?.held;
+    // Naming a page that does not wait brings its deleted sentences back, which only a dry run of that release shows.
+    let mut others = named.clone();
+    others.retain(|file| !request.release_all && !held.contains_key(&file.path));
+    if !others.is_empty() {
+        sender.released = BTreeSet::from_iter(others.iter().map(|file| file.path.clone()));
+        held.extend(sender.dry_run(&others, &moved)?.held);
+    }
     sender.progress.step("", None);
     // The log of a CI job has other readers than the project.
     let may_show =

@@ -10,7 +10,7 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::governance::projects::PolicyView;
 use waggle_domain::state::sections::ChangeSections;
 use waggle_formats::foreign::{has_unclosed_private, without_private_ranges};
-use waggle_formats::redaction::{self, MASKED, PRIVATE_TEXT_REMOVED, Texts};
+use waggle_formats::redaction::{self, ErasedTexts, MASKED, PRIVATE_TEXT_REMOVED, Texts};
 use waggle_formats::vault::documents::{HAS_ERASED_TEXT, Page, Source, is_draft};
 use waggle_proto::wire::import_pages_reply::{Held, Notice, Result as PageResult};
 use waggle_proto::wire::import_pages_request::File;
@@ -19,6 +19,7 @@ use waggle_proto::wire::{ImportPagesReply, ImportPagesRequest, SectionDeparture}
 use crate::call::{Call, ReadAccess};
 use crate::engine::Engine;
 use crate::error::CallError;
+use crate::guards::erased_texts;
 use crate::guards::redaction::{policies, with_pass};
 
 /// A call plans further pages for about this long, and writes them for as long again.
@@ -45,7 +46,9 @@ pub(in crate::rpc) async fn handle(
         batch: request.batch,
     };
     let is_dry_run = request.dry_run;
-    let planned = plan(&call, source, request).await?;
+    let erased = erased_texts::load(&call, !is_dry_run && !request.only_screens).await?;
+    let planned = plan(&call, source, request, Arc::clone(&erased)).await?;
+    erased_texts::audit(&call, &erased).await?;
 
     let deadline = Instant::now() + STEP_TIME;
     let mut has_written = false;
@@ -80,6 +83,7 @@ async fn plan(
     call: &Call,
     source: Source,
     request: ImportPagesRequest,
+    erased: Arc<ErasedTexts>,
 ) -> Result<Vec<(PageResult, Vec<ChangeSections>)>, CallError> {
     let policies = policies(call).await?;
     let author = call.principal.clone();
@@ -125,7 +129,7 @@ async fn plan(
                 if request.only_screens {
                     let has_erased_text = |import: &Import<'_>| {
                         import.has_sections()
-                            && read(engine, &policies, project, file, now)
+                            && read(engine, &policies, &erased, project, file, now)
                                 .is_ok_and(|page| import.has_erased_text(&page))
                     };
                     let refusal = if imports.first().is_some_and(has_erased_text) {
@@ -144,7 +148,7 @@ async fn plan(
                     planned.push((result, Vec::new()));
                     continue;
                 }
-                let page = read(engine, &policies, project, file, now);
+                let page = read(engine, &policies, &erased, project, file, now);
                 for import in &mut imports {
                     import.release = match (file.release, request.is_administrator || is_owner) {
                         (false, _) => Release::Nobody,
@@ -175,7 +179,14 @@ async fn plan(
 }
 
 /// A rule that refuses one page stops no other.
-fn read(engine: &Engine, policies: &PolicyView, project: &str, file: &File, now: Millis) -> Result<Page, String> {
+fn read(
+    engine: &Engine,
+    policies: &PolicyView,
+    erased: &Arc<ErasedTexts>,
+    project: &str,
+    file: &File,
+    now: Millis,
+) -> Result<Page, String> {
     if has_unclosed_private(&file.text) {
         return Err("it has <private> without </private>; close it, or put the tag in backticks".to_owned());
     }
@@ -184,6 +195,7 @@ fn read(engine: &Engine, policies: &PolicyView, project: &str, file: &File, now:
     let mut page = Page::read(&file.path, &text, file.committed_at.map(Millis), now)?;
     page.reader.clone_from(&file.reader);
     let masked = with_pass(engine, policies, Texts::Shown, |pass| {
+        pass.mask_erased(erased, Millis(0));
         page.redact(|text| pass.text(project, "its text", text).map(drop))
             .map(|()| pass.masked())
     });

@@ -18,13 +18,16 @@ use waggle_domain::query::erasure::search::Found;
 use waggle_domain::query::erasure::select::{Cursor, memory_with_turns};
 use waggle_domain::state::tables::Row;
 use waggle_domain::state::tables::typed::TenantRows;
+use waggle_proto::wire::erase_request::Selector;
 use waggle_proto::wire::{DocumentSource, EraseReply, EraseRequest, ErasureStatusReply};
 
 use super::command;
 use super::pages::touched_pages;
 use super::project_names::{self, ProjectNames};
 use super::selection::{self, Selection};
+use super::texts::{self, Protection};
 use crate::call::{Call, ReadAccess};
+use crate::engine::watches::Watch;
 use crate::error::CallError;
 
 /// A call returns its cursor after about this long.
@@ -74,12 +77,30 @@ pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<Erase
     }
     let mut cursor = Cursor::parse(&request.cursor).ok_or_else(bad_cursor)?;
     let (mut reply, mut has_removed) = (EraseReply::default(), false);
+    let mut record = None;
+    // First, so that an import during the scan masks the text already.
+    if let Some(Selector::Text(text)) = request.selector.clone() {
+        match texts::record(call, text, request.dry_run).await? {
+            Protection::Record(kept) => record = Some(kept),
+            Protection::None(why) => reply.not_recorded = why,
+        }
+    }
+    if let Some(record) = record.filter(|_| !request.dry_run) {
+        reply.receipt = record.id.bytes().to_vec();
+    }
     let mut pages = BTreeSet::new();
     loop {
         let (scanning, reader) = (Arc::clone(&selection), caller.clone());
         let (found, kept, touched, next) = call
-            .read(move |_, rows| {
+            .read(move |engine, rows| {
                 let (mut found, next) = scan(&scanning, rows, cursor, keyed, deadline)?;
+                if let (Selection::Text(literal), Some(record)) = (&*scanning, record) {
+                    found.put_on_record(rows, literal, record, engine.now(rows));
+                }
+                if !request.dry_run {
+                    let is_taken = |watch: &Watch| scanning.takes_watch(rows, watch, &found.targets);
+                    engine.watches.drop_erased(rows.tenant(), is_taken);
+                }
                 let kept = kept_sections(rows, &reader, &found.targets);
                 let touched = touched_pages(rows, &reader, &found.targets);
                 // Who erases their own conversation is told only of what they can read.
@@ -123,7 +144,6 @@ pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<Erase
         }
         // The last step always requests a scrub: the text may have been deleted earlier and still be in files.
         if !request.dry_run && (!targets.is_empty() || next.is_none()) {
-            call.engine.watches.drop_tenant(&call.tenant);
             let _exclusive = call.engine.compressing.write().await;
             let removed = call.propose_always(command(&call.tenant, Step::Remove(targets))).await;
             removed.map_err(|error| if has_removed { error.after_a_part() } else { error })?;

@@ -13,6 +13,7 @@ pub(super) struct TouchedPage {
     source: String,
     path: String,
     is_readable: bool,
+    is_masked: bool,
 }
 
 impl TouchedPage {
@@ -23,6 +24,7 @@ impl TouchedPage {
                 project: self.project,
                 source: self.source,
                 path: self.path,
+                is_masked: self.is_masked,
             });
         } else {
             reply.unreadable_documents += 1;
@@ -42,6 +44,9 @@ pub(super) fn touched_pages(rows: TenantRows<'_>, reader: &Call, targets: &[Targ
                 project: memory.scope.project.clone(),
                 source: memory.attributes().source().unwrap_or_default().to_owned(),
                 path: path.to_owned(),
+                is_masked: targets
+                    .iter()
+                    .any(|one| matches!(one, Target::Parts(parts) if parts.section == *id && parts.text.is_some())),
                 is_readable: view.allows_project(Right::Read, &memory.scope.project),
             });
         }

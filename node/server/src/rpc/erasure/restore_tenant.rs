@@ -8,7 +8,7 @@ use waggle_domain::graph::attributes::extension;
 use waggle_domain::graph::record::Record;
 use waggle_domain::graph::removal::{RemovalKey, RemovedKind};
 use waggle_domain::query::tenant_restore::{effective, later, screen, screen_since};
-use waggle_domain::state::recovery::{Difference, RecoveryStep, RemovalRow};
+use waggle_domain::state::recovery::{Difference, RecoveryStep, RemovalRow, RestorePage};
 use waggle_domain::state::tables::Row;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::redaction::{ImportRedactor, Pass, Texts};
@@ -20,6 +20,7 @@ use waggle_proto::wire::{RestoreTenantReply, RestoreTenantRequest};
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
+use crate::guards::erased_texts;
 use crate::guards::redaction::with_pass;
 use crate::jobs::trash::{command, state};
 
@@ -42,7 +43,15 @@ pub(super) async fn handle(call: &Call, request: RestoreTenantRequest) -> Result
             RestoreTenantReply::default(),
         ),
         Action::Screen | Action::Compare | Action::Stage => {
-            let (differences, reply) = call.read(move |engine, rows| compare(engine, rows, &request)).await?;
+            let decoded = decode_restore_page(&request.page);
+            let mut page = decoded.map_err(|why| CallError::invalid("page", why.to_string()))?;
+            // At once and for good, like an erasure: undoing the restore must not unmask a text.
+            if let Some(records) = page.erased_texts.take_if(|_| action == Action::Stage) {
+                erased_texts::adopt(call, records, false).await?;
+            }
+            let (differences, reply) = call
+                .read(move |engine, rows| compare(engine, rows, &request, page))
+                .await?;
             (
                 (action == Action::Stage && !differences.is_empty()).then_some(RecoveryStep::Stage(list, differences)),
                 reply,
@@ -79,8 +88,8 @@ fn compare(
     engine: &Engine,
     rows: TenantRows<'_>,
     request: &RestoreTenantRequest,
+    mut page: RestorePage,
 ) -> Result<(Vec<Difference>, RestoreTenantReply), CallError> {
-    let mut page = decode_restore_page(&request.page).map_err(|why| CallError::invalid("page", why.to_string()))?;
     let (mut reply, mut differences) = (RestoreTenantReply::default(), Vec::new());
     if request.action() != Action::Screen && !request.keeps_later {
         let resume = request
@@ -119,6 +128,12 @@ fn compare(
     }
     reply.counts.insert("trimmed".to_owned(), screened.trimmed);
     if request.action() == Action::Screen {
+        if let Some(records) = &mut page.erased_texts {
+            records.retain(|record| rows.lacks_erased_text(record));
+            let mut own = rows.erased_texts();
+            own.retain(|record| records.iter().all(|other| other.id != record.id));
+            records.extend(own);
+        }
         reply.page = encode_restore_page(&page);
         return Ok((Vec::new(), reply));
     }

@@ -7,6 +7,7 @@ use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::owner::{is_end_user, person_of};
 use waggle_domain::base::removal_flag::RemovalFlag;
 use waggle_domain::base::scope::name_key;
+use waggle_domain::governance::erasure::Target;
 use waggle_domain::governance::erasure::literal::{Literal, composed, matches_any_form};
 use waggle_domain::governance::erasure::record::Name;
 use waggle_domain::governance::permissions::Right;
@@ -17,6 +18,7 @@ use waggle_proto::wire::EraseRequest;
 use waggle_proto::wire::erase_request::Selector as Requested;
 
 use crate::call::{Call, ReadAccess};
+use crate::engine::watches::Watch;
 use crate::error::CallError;
 
 const SELECTOR_BYTES_MAX: usize = 4_096;
@@ -124,6 +126,25 @@ impl Selection {
     pub(super) fn project(&self) -> Option<&str> {
         let Name::Project(key) = self.name()? else { return None };
         Some(key)
+    }
+
+    /// Whether a watch has erased words. `targets` are what one step removes.
+    pub(super) fn takes_watch(&self, rows: TenantRows<'_>, watch: &Watch, targets: &[Target]) -> bool {
+        let mut texts = watch
+            .statements
+            .iter()
+            .map(|(_, text)| text.as_str())
+            .chain([&*watch.quote]);
+        let is_named = match self {
+            Self::Text(literal) => texts.any(|text| literal.is_in(text)),
+            Self::Pattern(regex) => texts.any(|text| matches_any_form(text, &|text| regex.is_match(text))),
+            // Where the trash is off, no row tells any more whose words a watch has.
+            Self::Names(names) => {
+                let is_gone = rows.resolved(watch.item).is_none() && rows.trash_entry(watch.item).is_none();
+                names.contains(&Name::Author(watch.author.0.clone())) || (is_gone && rows.removal(watch.item).is_some())
+            }
+        };
+        is_named || watch.is_among(targets)
     }
 
     pub(crate) fn with_search<T>(&self, work: impl FnOnce(&Search<'_>) -> T) -> T {

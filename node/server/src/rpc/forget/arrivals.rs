@@ -3,12 +3,13 @@
 
 use std::ops::Range;
 
-use waggle_domain::base::id::{MemoryId, TurnId};
+use waggle_domain::base::id::{MemoryId, Principal, TurnId};
 use waggle_domain::base::kind::Role;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::removal::RemovalCause;
 use waggle_domain::graph::transcript::Turn;
-use waggle_domain::state::forget::{self, Watched};
+use waggle_domain::state::command::Command;
+use waggle_domain::state::forget::{self, Forget, WatchChange, Watched};
 use waggle_domain::state::handoff::NewMessage;
 use waggle_domain::state::tables::TenantKey;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -47,11 +48,20 @@ impl Screened {
     }
 
     /// For a call that can no longer fail. From now on, the same words are the agent's deliberate repeat.
-    pub(in crate::rpc) fn confirm_refusal(&mut self, call: &Call) {
+    pub(in crate::rpc) async fn confirm_refusal(&mut self, call: &Call) {
         for watch in &mut self.refusing {
             watch.next_chat = NextChat::Refused(call.request_id().cloned());
             watch.has_found_request = true;
             call.engine.watches.update(&call.tenant, watch);
+            // Without this row, the next leader refuses one more chat, which its agent can repeat too.
+            let mut command = Forget::new(call.tenant.clone());
+            command.watch = Some((watch.owner, WatchChange::ChatRefused(watch.item)));
+            let command = Command::Forget(Box::new(command));
+            if call.engine.placement.load().may_use(command.min_format())
+                && let Err(error) = call.engine.execute(call.shard, command).await
+            {
+                tracing::debug!(?error, "could not note that a chat was refused");
+            }
         }
     }
 
@@ -250,7 +260,11 @@ async fn compare(
             similar.push(rules.may_be_request(call, &plan, exchange).await);
         }
         for (rules, is_similar) in all.iter_mut().zip(&similar) {
+            let is_from_rows = rules.watch.next_chat == NextChat::AwaitedAgain;
             if rules.refuse_next_chat(call, &mut plan, exchange, *is_similar) {
+                if is_from_rows {
+                    call.engine.watches.keep(&call.tenant, rules.watch.clone());
+                }
                 screened.refusing.push(rules.watch.clone());
             }
         }
@@ -267,6 +281,7 @@ async fn compare(
 async fn watches_in(call: &Call, period: Range<Millis>) -> Result<Vec<Watch>, CallError> {
     let owner = owner(call);
     let in_memory = call.engine.watches.of(&call.tenant, owner);
+    let author = call.principal.clone();
     let all = call.with_access(ReadAccess::WholeTenant);
     let found = all.read_few(move |_, rows| {
         let mut watches = in_memory.clone();
@@ -274,12 +289,12 @@ async fn watches_in(call: &Call, period: Range<Millis>) -> Result<Vec<Watch>, Ca
             match watches.iter_mut().find(|watch| stands_for(rows, watch, stored.subject)) {
                 // A retry at a new leader brings the quote again, but finds its items gone.
                 Some(watch) if watch.statements.is_empty() => {
-                    watch.statements = from_rows(rows, owner, stored)
+                    watch.statements = from_rows(rows, owner, &author, stored)
                         .map(|read| read.statements)
                         .unwrap_or_default();
                 }
                 Some(_) => {}
-                None => watches.extend(from_rows(rows, owner, stored)),
+                None => watches.extend(from_rows(rows, owner, &author, stored)),
             }
         }
         watches.retain(|watch| period.contains(&watch.at) && !is_undone(rows, watch));
@@ -303,7 +318,7 @@ fn is_undone(rows: TenantRows<'_>, watch: &Watch) -> bool {
 }
 
 /// `None` if the texts are gone, as where the trash is off.
-fn from_rows(rows: TenantRows<'_>, owner: u64, stored: &forget::Watch) -> Option<Watch> {
+fn from_rows(rows: TenantRows<'_>, owner: u64, author: &Principal, stored: &forget::Watch) -> Option<Watch> {
     let mut watched = Vec::new();
     let private_project = match stored.subject {
         Watched::Batch(batch) => {
@@ -320,14 +335,18 @@ fn from_rows(rows: TenantRows<'_>, owner: u64, stored: &forget::Watch) -> Option
     };
     Some(Watch {
         owner,
+        author: author.clone(),
         at: stored.at,
         item: watched.first()?.0,
         private_project,
         statements: watched.into(),
         quote: "".into(),
         has_found_request: false,
-        // No row tells whether a chat was refused already, so every repeat would be refused too.
-        next_chat: NextChat::Past,
+        next_chat: if stored.awaits_chat {
+            NextChat::AwaitedAgain
+        } else {
+            NextChat::Past
+        },
         whole_exchanges: WholeExchanges::default(),
     })
 }

@@ -39,8 +39,13 @@ impl Sentence {
         }
     }
 
+    /// A sentence about somebody else has nothing in common with a statement, however many words they share.
     fn shared(&self, other: &Self) -> usize {
-        self.wording.shared(&other.wording)
+        match self.wording.shared(&other.wording) {
+            0 => 0,
+            _ if self.wording.changes_a_name_of(&other.wording) => 0,
+            shared => shared,
+        }
     }
 
     /// From 0 to 1, like a cosine. One shared word is no repetition.

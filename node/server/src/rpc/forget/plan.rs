@@ -52,6 +52,8 @@ pub(super) struct Plan {
     pub(super) kept_turns: Vec<TurnId>,
     /// The turns of the exchanges in which the caller stored what it deletes.
     sources: Vec<TurnId>,
+    /// The deletion has no reason, so it takes only what came from the named turns.
+    pub(super) is_plain: bool,
     /// On the monotonic clock.
     began: Duration,
 }
@@ -59,6 +61,12 @@ pub(super) struct Plan {
 fn evidence_of(rows: TenantRows<'_>, memory: &Memory) -> Vec<Evidence> {
     let numbered = rows.evidence_of(memory, Memory::EVIDENCE_KEPT_MAX as usize);
     numbered.into_iter().map(|(_, evidence)| evidence).collect()
+}
+
+/// Whether nobody has stored, edited, pinned or confirmed a memory.
+pub(in crate::rpc) fn is_only_derived(rows: TenantRows<'_>, memory: &Memory) -> bool {
+    let is_vouched_for = matches!(rows.line(memory).state(), LineState::Pinned | LineState::Confirmed);
+    (is_extracted(memory) || is_only_curated(memory)) && rows.editor_of(memory).is_none() && !is_vouched_for
 }
 
 /// Apply hides no words for a name or a question.
@@ -152,6 +160,7 @@ impl Plan {
             kept: Vec::new(),
             kept_turns: Vec::new(),
             sources: Vec::new(),
+            is_plain: false,
             began: call.engine.clock.monotonic(),
         }
     }
@@ -238,7 +247,7 @@ impl Plan {
             };
             for found in statements.matches(call, &reply.text, self.has_time(call)).await {
                 if found.likeness >= floor {
-                    if call.is_own(&reply.author) {
+                    if call.is_own(&reply.author) && !self.is_plain {
                         self.own_words.push((reply.id, found.range.clone()));
                     }
                     add_span(
@@ -319,14 +328,14 @@ impl Plan {
         let completed = reader.read(move |_, rows| {
             let mut plan = plan;
             let view = writer.view(rows);
-            let may_go = |project: &str| {
+            let may_change = |project: &str| {
                 let is_readable = view
                     .as_ref()
                     .is_none_or(|view| view.allows_project(Right::Read, project));
-                is_readable && rows.trash_days(project) > 0 && access.require(project).is_ok()
+                is_readable && access.require(project).is_ok()
             };
-            plan.add_exchanges(rows, &named, &may_go);
-            plan.add_derived(rows, &may_go);
+            plan.add_exchanges(rows, &named, &may_change);
+            plan.add_derived(rows, &may_change);
             plan.list_what_stays(rows);
             Ok(plan)
         });
@@ -334,9 +343,20 @@ impl Plan {
         Ok(())
     }
 
-    fn add_exchanges(&mut self, rows: TenantRows<'_>, named: &[Turn], may_go: &dyn Fn(&str) -> bool) {
-        for turn in named.iter().flat_map(|turn| exchange(rows, turn)) {
-            let goes = may_go(&turn.scope.project) || named.iter().any(|one| one.id == turn.id);
+    fn add_exchanges(&mut self, rows: TenantRows<'_>, named: &[Turn], may_change: &dyn Fn(&str) -> bool) {
+        let mut all = Vec::new();
+        for turn in named {
+            // A question did not come from its answer.
+            if self.is_plain && matches!(turn.role, Role::Assistant | Role::Tool) {
+                all.push(turn.clone());
+            } else {
+                all.extend(exchange(rows, turn));
+            }
+        }
+        for turn in all {
+            let project = &turn.scope.project;
+            let goes =
+                (may_change(project) && rows.trash_days(project) > 0) || named.iter().any(|one| one.id == turn.id);
             let list = if goes {
                 &mut self.command.turns
             } else {
@@ -372,7 +392,7 @@ impl Plan {
         self.command.turns.contains(&source.turn) || self.own_words.iter().any(overlaps)
     }
 
-    fn add_derived(&mut self, rows: TenantRows<'_>, may_go: &dyn Fn(&str) -> bool) {
+    fn add_derived(&mut self, rows: TenantRows<'_>, may_change: &dyn Fn(&str) -> bool) {
         let own = self.own_words.iter().map(|(turn, _)| *turn);
         let sources = BTreeSet::from_iter(own.chain(self.command.turns.iter().copied()));
         let sources = sources.into_iter().filter_map(|id| rows.turn_row(id));
@@ -384,9 +404,13 @@ impl Plan {
             if covered == 0 || self.command.memories.contains(&memory.id) {
                 continue;
             }
-            let is_vouched_for = matches!(rows.line(&memory).state(), LineState::Pinned | LineState::Confirmed);
-            let is_derived = (is_extracted(&memory) || is_only_curated(&memory)) && rows.editor_of(&memory).is_none();
-            if covered == evidence.len() && is_derived && !is_vouched_for && may_go(&memory.scope.project) {
+            // A curator's note never outlives its last turn, even where the trash is off.
+            let may_go = rows.trash_days(&memory.scope.project) > 0 || (self.is_plain && is_only_curated(&memory));
+            if covered == evidence.len()
+                && is_only_derived(rows, &memory)
+                && may_go
+                && may_change(&memory.scope.project)
+            {
                 self.command.memories.push(memory.id);
             } else if asserts(&memory) {
                 self.kept.push(memory.id);

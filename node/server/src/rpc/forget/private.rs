@@ -52,6 +52,7 @@ pub(in crate::rpc) async fn after_note(
     let now = call.engine.clock.wall();
     let mut rules = Rules::new(Watch {
         owner: owner(call),
+        author: call.principal.clone(),
         at: now,
         item: note,
         private_project: Some(project.to_owned()),

@@ -17,7 +17,11 @@ pub(super) struct Quote(Vec<Wording>);
 impl Quote {
     /// `None` for a text without words.
     pub(super) fn of(text: &str) -> Option<Self> {
-        let mut all = Vec::from_iter(sentences(text).into_iter().map(|range| Wording::of(&text[range])));
+        let mut all = Vec::from_iter(
+            sentences(text)
+                .into_iter()
+                .map(|range| Wording::of(&text[range]).into_request()),
+        );
         all.retain(|sentence| sentence.word_count() > 0);
         all.sort_by_key(|sentence| std::cmp::Reverse((sentence.terms.len(), sentence.word_count())));
         (!all.is_empty()).then_some(Self(all))
@@ -74,8 +78,11 @@ impl Quote {
     pub(super) fn covers(&self, message: &str) -> bool {
         let quoted = BTreeSet::from_iter(self.0.iter().flat_map(|sentence| &sentence.terms));
         sentences(message).into_iter().all(|range| {
-            let terms = Wording::of(&message[range]).terms;
-            4 * terms.iter().filter(|term| quoted.contains(term)).count() >= 3 * terms.len()
+            let sentence = Wording::of(&message[range]);
+            let shared = sentence.terms.iter().filter(|term| quoted.contains(term)).count();
+            let is_about_another =
+                shared < sentence.terms.len() && self.0.iter().any(|one| sentence.changes_a_name_of(one));
+            4 * shared >= 3 * sentence.terms.len() && !is_about_another
         })
     }
 }

@@ -123,7 +123,10 @@ impl Rules {
 
         // Rules 1 and 2.
         let is_source = if self.is_private() {
-            is_request || matches!(timing, Timing::Recent | Timing::Episode)
+            // Without a quote, a chat in which the user says all of the note stands for the request.
+            let says_it = |message: &Message| !self.statements.repeated_in(&message.text, false).is_empty();
+            let may_be_request = self.quote.is_none() && exchange.of_user().any(says_it);
+            is_request || may_be_request || matches!(timing, Timing::Recent | Timing::Episode)
         } else {
             exchange.messages.iter().any(|message| plan.is_source(message.id))
         };
@@ -212,7 +215,7 @@ impl Rules {
     ) -> bool {
         let is_retry = |id: &Option<_>| id.is_some() && id.as_ref() == call.request_id();
         let is_refused = match &self.watch.next_chat {
-            NextChat::Awaited => is_similar,
+            NextChat::Awaited | NextChat::AwaitedAgain => is_similar,
             NextChat::Refusing(id) => is_similar || is_retry(id),
             // A retry of a call that stored nothing is no repeat by the agent.
             NextChat::Refused(id) => is_retry(id),
@@ -223,7 +226,7 @@ impl Rules {
             for message in &exchange.messages {
                 plan.hide_own(message, 0..message.text.len(), self.item());
             }
-        } else if self.watch.next_chat.is_open() {
+        } else if self.watch.next_chat.is_open() && self.watch.next_chat != NextChat::AwaitedAgain {
             self.watch.next_chat = NextChat::Past;
         }
         is_refused

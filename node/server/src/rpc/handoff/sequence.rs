@@ -13,6 +13,7 @@ use super::Given;
 use crate::call::Call;
 use crate::error::CallError;
 use crate::plan;
+use waggle_formats::redaction::ERASED_PLACEHOLDER;
 
 /// Messages that one read looks up, so that a long transcript does not hold a reading thread.
 pub(super) const LOOKUPS_MAX: usize = 5_000;
@@ -73,8 +74,14 @@ impl Sequence {
                         .map(|(index, identity, contents, role, unmasked)| {
                             let turn = rows.message(&project, &session, identity);
                             let message = turn.and_then(|turn| rows.message_of(turn));
-                            if message.is_some_and(|message| unmasked.is_none() && !contents.contains(&message.content))
-                            {
+                            let differs = message
+                                .is_some_and(|message| unmasked.is_none() && !contents.contains(&message.content));
+                            // A dry run masks no erased text, and neither does an import after the record is lifted.
+                            let was_masked = |id| {
+                                waggle_recall::turns::read(rows, id)
+                                    .is_some_and(|stored| stored.text.contains(ERASED_PLACEHOLDER))
+                            };
+                            if differs && !turn.is_some_and(was_masked) {
                                 return Err(CallError::message_id_reused(index));
                             }
                             let mark = |content| RemovalFlag::MessageGone(&project, &session, identity, content).key();

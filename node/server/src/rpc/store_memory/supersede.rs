@@ -210,7 +210,7 @@ pub(super) fn command(remember: Remember, old: &[MemoryId]) -> Command {
 
 /// Returns those of `old` that `new` has replaced. What format 9 leaves open across a join is closed here with further
 /// commands; repeating the call completes an interrupted one.
-pub(super) async fn close(call: &Call, new: MemoryId, old: Vec<MemoryId>) -> Result<Vec<Vec<u8>>, CallError> {
+pub(in crate::rpc) async fn close(call: &Call, new: MemoryId, old: Vec<MemoryId>) -> Result<Vec<Vec<u8>>, CallError> {
     let mut closed = Vec::new();
     let mut step = 0;
     for id in old.into_iter().filter(|id| *id != new) {

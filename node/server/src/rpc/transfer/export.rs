@@ -10,6 +10,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use waggle_domain::base::id::{MemoryId, TenantId, TurnId};
+use waggle_domain::base::removal_flag::RemovalFlag;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::graph::record::Record;
 use waggle_domain::query::export::{Export, ExportKinds, ExportScope};
@@ -18,7 +19,7 @@ use waggle_domain::state::outcome::Rejection;
 use waggle_domain::state::tables::typed::{self, Restricted, TenantRows};
 use waggle_language::deleted::{blank_for_export, mark_for_export};
 use waggle_language::extract::RULES_VERSION;
-use waggle_proto::log::encode_record;
+use waggle_proto::log::{encode_erased_texts, encode_record};
 use waggle_proto::wire::{self, ExportHead, ExportPage, ExportRequest, ExportSelection, ReadPoint};
 use waggle_recall::turns;
 
@@ -120,6 +121,17 @@ impl Selection {
 struct Stopped;
 
 impl Job {
+    /// Whether an administrator who is confined to no project exports the whole tenant.
+    fn is_of_everything(&self) -> bool {
+        let ExportScope {
+            project,
+            agent_id,
+            session_id,
+        } = &self.scope;
+        let is_whole = project.is_empty() && agent_id.is_empty() && session_id.is_empty() && self.selection.is_none();
+        is_whole && self.kinds.tombstones && self.is_administrator && self.call.rights.permissions.is_none()
+    }
+
     fn run(self, engine: &Engine, pages: &Sender<'_>) {
         let view = engine.database.view(self.shard);
         let refused = match typed::access(&view, &self.tenant) {
@@ -145,16 +157,23 @@ impl Job {
             applied_index,
             stamp: typed::last_stamp(&view).wall.0,
         };
+        let all = TenantRows::new(&view, &self.tenant);
+        let has_erased_texts = self.is_of_everything();
+        let erased_texts = if has_erased_texts {
+            all.erased_texts()
+        } else {
+            Vec::new()
+        };
         let mut page = ExportPage {
             head: Some(ExportHead {
                 read_at: Some(read_at),
                 embedding_model: engine.embedder.model().to_owned(),
                 rules_version: RULES_VERSION,
+                erased_texts: encode_erased_texts(&erased_texts),
             }),
             ..ExportPage::default()
         };
         let mut bytes = 0;
-        let all = TenantRows::new(&view, &self.tenant);
         let permissions = self.call.view(all);
         let restricted = permissions.as_ref().map(|rules| Restricted::new(all, rules));
         let rows = restricted.as_ref().map_or(all, |restricted| restricted.rows());
@@ -168,6 +187,14 @@ impl Job {
                 Record::Turn(turn, _) if self.call.rights.viewer.is_privileged => mark_for_export(rows, turn),
                 _ if self.call.rights.viewer.is_privileged => {}
                 record => hide_words(rows, record, self.is_administrator),
+            }
+            // A tombstone that may be a section's makes pages wait in the next tenant. The record protects them better.
+            if let Record::Tombstone(id, tombstone) = &mut record
+                && has_erased_texts
+                && all.is_erased_on_record(*id)
+                && !all.has_flag(RemovalFlag::Deleted(*id))
+            {
+                tombstone.of = None;
             }
             let encoded = encode_record(&record);
             bytes += encoded.len();

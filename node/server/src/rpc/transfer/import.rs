@@ -11,20 +11,21 @@ use std::time::Duration;
 
 use tonic::Streaming;
 use waggle_domain::apply::apply;
+use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::graph::record::Record;
 use waggle_domain::state::command::{Command, Entry};
 use waggle_domain::state::import::{ConflictReason, ImportRecords, Imported, RecordKind};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::typed;
-use waggle_formats::redaction::Texts;
-use waggle_proto::log::encode_record;
+use waggle_formats::redaction::{ErasedTexts, Texts};
+use waggle_proto::log::{decode_erased_texts, encode_record};
 use waggle_proto::wire::{self, ImportCount, ImportHead, ImportPart, ImportReply, RenamedMemory};
 
 use crate::call::{Call, Written};
 use crate::engine::Engine;
 use crate::error::CallError;
-use crate::guards::redaction;
+use crate::guards::{erased_texts, redaction};
 use batch::Batch;
 use erased::LeftOut;
 use records::{Origin, Reader};
@@ -50,6 +51,7 @@ pub(super) async fn handle(
         .ok_or_else(|| CallError::invalid("head", "the stream of an import is empty"))?;
     let mut import = Import::begin(engine, &first)?;
     import.refuse_unlisted().await?;
+    import.prepare_masking().await?;
     let mut part = Some(first);
     while let Some(found) = part {
         let taken = import.take(found.records).await;
@@ -111,6 +113,7 @@ struct Import {
     tried_bytes: usize,
     report: Imported,
     erased: LeftOut,
+    erased_texts: Arc<ErasedTexts>,
     commands: u32,
     renamed: Vec<RenamedMemory>,
     with_private_text: u64,
@@ -138,6 +141,7 @@ impl Import {
             tried_bytes: 0,
             report: Imported::default(),
             erased: LeftOut::default(),
+            erased_texts: Arc::default(),
             commands: 0,
             renamed: Vec::new(),
             masked: 0,
@@ -165,6 +169,15 @@ impl Import {
         Err(not_listed(&unlisted))
     }
 
+    /// Takes over the file's records of erased texts, and then reads all that the tenant has.
+    async fn prepare_masking(&mut self) -> Result<(), CallError> {
+        let decoded = decode_erased_texts(&self.head.erased_texts);
+        let records = decoded.map_err(|bad| CallError::invalid("erased_texts", bad.to_string()))?;
+        erased_texts::adopt(&self.call, records, self.head.dry_run).await?;
+        self.erased_texts = erased_texts::load(&self.call, !self.head.dry_run).await?;
+        Ok(())
+    }
+
     /// Reads encoded records and proposes them whenever a command is full.
     async fn take(&mut self, encoded: Vec<Vec<u8>>) -> Result<(), CallError> {
         let (reader, renamed_room) = (Arc::clone(&self.reader), RENAMED_MAX.saturating_sub(self.renamed.len()));
@@ -174,15 +187,20 @@ impl Import {
         } else {
             Texts::New
         };
+        let erased = Arc::clone(&self.erased_texts);
         let (read, private, changed) = self
             .call
             .read(move |engine, rows| {
                 redaction::with_pass(engine, &policies, texts, |pass| {
-                    let read = reader.read(rows, pass, encoded, renamed_room)?;
+                    pass.mask_erased(&erased, Millis(0));
+                    let read = reader.read(rows, pass, encoded, renamed_room);
                     Ok((read, pass.private(), pass.masked()))
                 })
             })
             .await?;
+        // A refusal may show a match too, as when a placeholder makes a field too long.
+        erased_texts::audit(&self.call, &self.erased_texts).await?;
+        let read = read?;
         self.with_private_text += private as u64;
         self.masked += (changed - private) as u64;
         self.erased.report.turns.unchanged += read.present_turns;

@@ -279,6 +279,7 @@ impl Nodes {
             any_replica: false,
             is_agent: false,
             is_for_team: false,
+            is_import: false,
         }
     }
 

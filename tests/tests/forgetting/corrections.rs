@@ -1,0 +1,54 @@
+//! An edit of an extracted memory reaches the exchange that the memory came from.
+
+use anyhow::Result;
+use serde_json::json;
+use waggle_tests::company::text;
+
+use super::{Office, chat, memories, search};
+
+/// The lines of a colleague's search that have the first amount, after the user's memory has got a new text.
+async fn lines_after_edit(content: &str) -> Result<Vec<String>> {
+    let office = Office::start().await?;
+    let said = "Our hotel budget is 120 euros per night.";
+    chat(
+        &office.ben,
+        "shop",
+        said,
+        "Got it. The hotel budget is 120 euros per night.",
+    )
+    .await?;
+    let all = memories(&office.ben, "shop").await?;
+    let own = all.iter().find(|node| text(node, "/content").starts_with("Our hotel"));
+    let edit = json!({"node_id": own.map(|node| &node["id"]), "content": content});
+    office.ben.tool("update_node", edit).await?;
+    let found = search(&office.cara, "shop", "What is the hotel budget per night?").await?;
+    assert!(found.contains(content), "{found}");
+    Ok(Vec::from_iter(
+        found
+            .lines()
+            .filter(|line| line.contains("120 euros"))
+            .map(str::to_owned),
+    ))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_value_marks_the_old_statement_and_its_repetitions() -> Result<()> {
+    let lines = lines_after_edit("Our hotel budget is 150 euros per night").await?;
+    assert!(
+        lines
+            .iter()
+            .all(|line| line.contains("outdated") && !line.contains("possibly")),
+        "{lines:?}"
+    );
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn other_words_for_the_same_value_mark_nothing() -> Result<()> {
+    let lines = lines_after_edit("Hotels may cost up to 120 euros a night").await?;
+    assert!(
+        lines.len() > 1 && lines.iter().all(|line| !line.contains("outdated")),
+        "{lines:?}"
+    );
+    Ok(())
+}
