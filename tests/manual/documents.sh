@@ -63,7 +63,7 @@ before() {
         3:*Downloads*) sed s/three/four/ wiki/hr/leave.md > Downloads/leave.md ;;
         4:*) ci=$(new_key handbook-ci --person "$(id_of handbook-ci)") ;;
         5:*)
-            prints 'release hr/contacts.md' command waggle erase --stdin <<< '555 0142'
+            prints 'release hr/contacts.md' command waggle erase --pattern '555 [0-9]{4}'
             sed -i 's/Hana on 555 0142/the duty manager/' wiki/hr/contacts.md
             ;;
     esac

@@ -39,7 +39,13 @@ before() {
     WAGGLE_KEY=${keys[Ana]}
     case $1 in
         *'# Ben') WAGGLE_KEY=${keys[Ben]} ;;
-        'waggle import'*) printf '# Demo\n\nAsk IT for the password. Book the demo room a day ahead.\n' > wiki/demo.md ;;
+        'waggle erase --records')
+            waggle import --documents --project handbook --source wiki ./wiki
+            prints 'Sign in with [REDACTED:erased' waggle memory search "demo sign in" --project handbook
+            printf '# Demo\n\nAsk IT for the password. Book the demo room a day ahead.\n' > wiki/demo.md
+            waggle import --documents --project handbook --source wiki ./wiki
+            RECEIPT=$(waggle erase --records | awk 'NR == 2 { print $2 }')
+            ;;
         'waggle erase --pattern'*)
             eventually grep -q 'is ready' tokyo.log
             waggle site invite tokyo --as paris --share sales --data paris | waggle site accept - --yes --data tokyo
@@ -48,7 +54,7 @@ before() {
     esac
 }
 
-# The released page is served, Ben's memory has lost Cara's words, and no file has an erased text.
+# The cleaned page is served, Ben's memory has lost Cara's words, and no file has an erased text.
 afterwards() {
     prints 'Ask IT' waggle memory search "demo password" --project handbook
     [[ $(waggle memory show "$ID") != *brother* ]]

@@ -244,6 +244,8 @@ fn withhold(import: &Import<'_>, page: &Page, matching: &mut Matching<'_>, is_ne
     let parts = divided(page);
     let mut page_rows = import.page_rows(import.source.page_of(&page.file));
     page_rows.retain(|(_, row)| row.presence != Presence::Cleared);
+    // A release has emptied the row of a deleted section, whose text would otherwise look like a deletion of which no row tells.
+    let is_released = page_rows.iter().any(|(_, row)| row.place.units.is_empty());
     let rows_of_page = page_rows.iter().map(|(key, row)| (key.memory, &row.place));
     let all_stored = rows_of_page.chain(matching.stored.iter().map(|stored| (stored.id, &stored.place)));
     let (ids, places): (BTreeSet<MemoryId>, Vec<&SectionLocation>) = all_stored.unzip();
@@ -262,13 +264,14 @@ fn withhold(import: &Import<'_>, page: &Page, matching: &mut Matching<'_>, is_ne
         let by_text = gone.iter().position(|(_, _, own)| *own == Some(hash));
         let id = by_text.map(|at| gone.remove(at).0);
         let id = id.or_else(|| is_new.then(|| erased_with(import, hash)).flatten());
-        if id.is_some()
-            || is_deleted(
+        let was_deleted = || {
+            is_deleted(
                 import.rows,
                 &import.project,
                 &read_section(import, page, &part.label, &part.content),
             )
-        {
+        };
+        if id.is_some() || (!is_released && was_deleted()) {
             let id = id.unwrap_or_else(|| derived_id(&format!("withheld/{}", part.content)));
             assign_gone(import, matching, &units, id);
         }

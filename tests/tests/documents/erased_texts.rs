@@ -181,7 +181,10 @@ async fn only_an_administrators_export_of_everything_and_a_backup_have_the_recor
         copies.push(admin);
     }
     let restore = "backup restore-tenant --from backups --tenant dev --into restored --accept-missing";
-    office.run(&office.operator, restore).await?;
+    let mut command = office.waggle(&office.operator, restore)?;
+    command.env("WAGGLE_ADMIN_URL", text(&office.dev.ready, "/admin_url"));
+    let (code, _, errors) = attempt(command).await?;
+    assert_eq!(code, 0, "{errors}");
     copies.push(office.administrator_of("restored").await?);
     for admin in copies {
         assert!(office.import_as(&admin, "wiki").await?["held_pages"].is_null());

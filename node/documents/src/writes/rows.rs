@@ -81,13 +81,16 @@ impl Writer<'_, '_> {
     /// Notes that the file has changed where a removed section was. The row stays, and moves with its page, because a later erasure must
     /// still keep the text out.
     pub(super) fn note_rewritten(&mut self, stored: &StoredSection) {
-        let Some((key, old)) = stored.row.as_ref().filter(|(_, old)| old.presence != Presence::Held) else {
+        let Some((_, old)) = stored.row.as_ref().filter(|(_, old)| old.presence != Presence::Held) else {
             return;
         };
-        // A release stores the sentences again, where a later erasure finds them.
+        // A release stores the sentences again, where a later erasure finds them. Without any row, the tombstone would keep them out.
         let is_back = stored.is_deleted() && stored.digests.iter().any(|digest| self.matching.has_alike(*digest));
-        if self.matching.ends_deletions && is_back && self.import.is_own(*key) {
-            return self.next.rows.push((*key, None));
+        if self.matching.ends_deletions && is_back {
+            let mut empty = old.clone();
+            empty.digests.clear();
+            empty.place.units.clear();
+            return self.carry_row(stored, &empty, Presence::RemovedAndRewritten);
         }
         self.carry_row(stored, old, Presence::RemovedAndRewritten);
     }
