@@ -7,7 +7,7 @@ use crate::graph::removal::RemovalKey;
 use crate::state::recovery::RemovalRow;
 use crate::state::tables::TenantKey;
 
-/// A lifted record stays lifted, so the order in which sites and files bring records does not matter. Beyond the limit, no further one
+/// A lifted record stays lifted, and any other keeps its latest date, so the order in which sites and files bring records does not matter. Beyond the limit, no further one
 /// comes into force.
 pub(super) fn keep(tx: &mut Transaction<'_>, records: &[ErasedText]) {
     let mut in_force = tx.rows().erased_texts().iter().filter(|one| one.hash.is_some()).count();
@@ -17,14 +17,18 @@ pub(super) fn keep(tx: &mut Transaction<'_>, records: &[ErasedText]) {
         if !tx.rows().lacks_erased_text(record) {
             continue;
         }
+        let own = tx.rows().erased_text(record.id);
+        let mut record = *record;
         if record.hash.is_none() {
-            in_force -= usize::from(tx.rows().erased_text(record.id).is_some());
+            in_force -= usize::from(own.is_some());
+        } else if let Some(own) = own {
+            record.hash = own.hash;
         } else if in_force < ErasedText::KEPT_MAX {
             in_force += 1;
         } else {
             continue;
         }
-        removal::put(tx, RemovalKey::ErasedText(record.id), RemovalRow::ErasedText(*record));
+        removal::put(tx, RemovalKey::ErasedText(record.id), RemovalRow::ErasedText(record));
         section_rows::note_guards_changed(tx);
     }
     if !lifted.is_empty() {

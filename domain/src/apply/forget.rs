@@ -81,7 +81,7 @@ fn watch(tx: &mut Transaction<'_>, owner: u64, change: WatchChange) {
             }
             None
         }
-        WatchChange::ChatRefused(item) => {
+        WatchChange::ChatCame(item) => {
             let batch = tx.rows().removal(item).map(|removal| Watched::Batch(removal.batch));
             for watch in &mut watches.all {
                 if watch.subject == Watched::PrivateNote(item) || Some(watch.subject) == batch {

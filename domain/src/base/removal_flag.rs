@@ -35,6 +35,7 @@ use super::statement::Fingerprint;
 /// | `MovedWording` | A peer's moves | Readers of a line's writer | 9 |
 /// | `WordsErased` | Erasures by text, here or at a peer, and restores | Imports of documents | 9 |
 /// | `ErasedAfterRemoval` | A peer's erasures | Imports of documents | 9 |
+/// | `MessageIdGone` | Removals of turns, in a tenant with records of erased texts | Imports of conversations | 10 |
 /// | `Reviewed` | An administrator's review | The list of what erasures left to review | 10 |
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RemovalFlag<'a> {
@@ -86,6 +87,9 @@ pub enum RemovalFlag<'a> {
     WordsErased(u64, u64),
     /// A peer has erased a memory that this site had removed, so the record of its removal does not name that peer.
     ErasedAfterRemoval(MemoryId),
+    /// A message was removed that an import may have masked, so that the next import may give it another content. The fields are its
+    /// project key, session and identity.
+    MessageIdGone(&'a str, &'a str, MessageId),
     /// A memory was reviewed after the erasure of an author or a session at this time. A later one calls for another review.
     Reviewed(MemoryId, crate::base::time::Millis),
 }
@@ -110,6 +114,7 @@ impl RemovalFlag<'_> {
                 session,
                 &[&message.bytes()[..], &content.0.to_be_bytes()].concat(),
             ),
+            Self::MessageIdGone(project_key, session, message) => hashed(project_key, session, &message.bytes()),
             Self::Erased(item) => hashed("", "\0erased", &item.bytes()),
             Self::Deleted(memory) => hashed("", "\0deleted", &memory.bytes()),
             Self::StatementDeleted(project_key, exact) => hashed(project_key, "\0statement", &exact.0.to_be_bytes()),

@@ -243,6 +243,13 @@ impl Sharing {
         self.role().is_some() || self.of_team().receive
     }
 
+    /// A record of an erased text lets its holder test guesses, also about projects that it does not get. So a rule such as `*`, which
+    /// only happens to cover the team's lines, is not enough.
+    pub fn shares_erased_texts(&self) -> bool {
+        let team = self.of_team();
+        self.role().is_some() || (self.has_team_rule && team.send && team.receive)
+    }
+
     /// The site whose branch this one is, among all peers of the tenant.
     pub fn main_office(&self) -> Option<&str> {
         for (name, values) in &self.policy.settings {

@@ -59,8 +59,8 @@ pub enum WatchChange {
     ChatRecorded,
     /// The request for this batch has been found, so it and the earlier ones are done.
     Joined(u64),
-    /// A chat was taken for the request behind this deleted item or private note, and was refused. Needs format 10.
-    ChatRefused(MemoryId),
+    /// The chat that may have asked for this deletion or private note has come, so no later one is taken for it. Needs format 10.
+    ChatCame(MemoryId),
 }
 
 /// What an agent has lately deleted or stored privately for one person or service. The exchange that asked for it arrives later.

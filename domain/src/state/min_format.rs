@@ -95,7 +95,7 @@ impl Command {
     }
 }
 
-/// Whether a command brings in a review, the record of an erased text, or the refusal of a chat.
+/// Whether a command brings in a review, the record of an erased text, or the end of a wait for a chat.
 fn is_of_format_10(command: &Command) -> bool {
     match command {
         Command::Erasure(erasure) => match &erasure.step {
@@ -108,7 +108,7 @@ fn is_of_format_10(command: &Command) -> bool {
         Command::Federate(federate) => {
             matches!(&federate.action, Action::MarkParts(all) if all.iter().any(|parts| parts.text.is_some()))
         }
-        Command::Forget(forget) => matches!(forget.watch, Some((_, WatchChange::ChatRefused(_)))),
+        Command::Forget(forget) => matches!(forget.watch, Some((_, WatchChange::ChatCame(_)))),
         Command::Recovery(recovery) => match &recovery.step {
             RecoveryStep::Stage(_, all) => all.iter().any(|one| match one {
                 Difference::Section(record) => record.parts.as_ref().is_some_and(|parts| parts.text.is_some()),

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use waggle_domain::base::id::ErasedId;
 use waggle_domain::base::time::Millis;
-use waggle_domain::governance::erasure::text::{ErasedText, Matcher};
+use waggle_domain::governance::erasure::text::Matcher;
 
 /// Stands in a placeholder where a rule's name would.
 pub(super) const RULE: &str = "erased";
@@ -14,19 +14,19 @@ pub const ERASED_PLACEHOLDER: &str = "[REDACTED:erased]";
 
 #[derive(Debug, Default)]
 pub struct ErasedTexts {
-    matcher: Matcher,
+    matcher: Arc<Matcher>,
     matches: Mutex<BTreeMap<ErasedId, u64>>,
 }
 
 impl ErasedTexts {
-    pub fn new(records: Vec<ErasedText>) -> Self {
+    pub fn new(matcher: Arc<Matcher>) -> Self {
         Self {
-            matcher: Matcher::new(records),
+            matcher,
             matches: Mutex::default(),
         }
     }
 
-    pub const fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.matcher.is_empty()
     }
 

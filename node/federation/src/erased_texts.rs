@@ -10,7 +10,7 @@ impl Session {
     /// What a request says to a peer from which this site takes records.
     pub(crate) fn known_erased_texts(&self, tenant: &TenantId, version: u64) -> Option<u64> {
         let sharing = self.federation.directory().sharing(tenant, &self.peer.name);
-        sharing.is_office().then_some(version)
+        sharing.shares_erased_texts().then_some(version)
     }
 
     /// Stores the peer's records, and returns their version.

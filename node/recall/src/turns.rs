@@ -14,7 +14,7 @@ use waggle_domain::state::command::NewTurn;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::deleted::{blank_for_export, without_deleted};
 
-pub use ended::Ended;
+pub use ended::{Ended, has_changed_value};
 pub use exchange::{exchange, replies_to};
 
 /// A turn with blanks for what was deleted, so that offsets still hold. `None` if it is gone, or nothing else is left.

@@ -162,6 +162,7 @@ pub(crate) struct Engine {
     pub(crate) formats: FormatRange,
     pub(crate) watches: watches::RecentWatches,
     pub(crate) section_guards: crate::rpc::documents::RecentGuards,
+    pub(crate) erased_texts: crate::guards::erased_texts::RecentMatchers,
     /// The format that each shard's log is known to have activated.
     pub(crate) activated: Mutex<BTreeMap<ShardId, FormatVersion>>,
     /// The term in which this node, as each shard's leader, is known to have applied all earlier entries.

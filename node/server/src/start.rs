@@ -197,6 +197,7 @@ async fn open(
         activated: Mutex::default(),
         watches: Default::default(),
         section_guards: Default::default(),
+        erased_texts: Default::default(),
         switch_waited_for: tokio::sync::Notify::new(),
         caught_up_terms: Mutex::default(),
         compressing: Default::default(),

@@ -66,7 +66,7 @@ impl Persisted for Forget {
                 WatchChange::PrivateNote(id) => Case::PrivateNote(id.bytes().to_vec()),
                 WatchChange::ChatRecorded => Case::ChatRecorded(true),
                 WatchChange::Joined(batch) => Case::Joined(batch),
-                WatchChange::ChatRefused(id) => Case::ChatRefused(id.bytes().to_vec()),
+                WatchChange::ChatCame(id) => Case::ChatCame(id.bytes().to_vec()),
             }),
         }
     }
@@ -79,7 +79,7 @@ impl Persisted for Forget {
             Some(Case::PrivateNote(id)) => Some(WatchChange::PrivateNote(memory(&id)?)),
             Some(Case::ChatRecorded(_)) => Some(WatchChange::ChatRecorded),
             Some(Case::Joined(batch)) => Some(WatchChange::Joined(batch)),
-            Some(Case::ChatRefused(id)) => Some(WatchChange::ChatRefused(memory(&id)?)),
+            Some(Case::ChatCame(id)) => Some(WatchChange::ChatCame(memory(&id)?)),
         };
         Ok(Self {
             tenant: tenant("forget.tenant", &m.tenant)?,

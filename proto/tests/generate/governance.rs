@@ -51,11 +51,11 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
             step: erasure::Step::Remove(vec![Target::Parts(parts)]),
         }))
     }),
-    ("forget_chat_refused", |draw| {
+    ("forget_chat_came", |draw| {
         let mut forget = waggle_domain::state::forget::Forget::new(draw.tenant());
         forget.watch = Some((
             draw.u64(),
-            waggle_domain::state::forget::WatchChange::ChatRefused(draw.memory_id()),
+            waggle_domain::state::forget::WatchChange::ChatCame(draw.memory_id()),
         ));
         Command::Forget(Box::new(forget))
     }),

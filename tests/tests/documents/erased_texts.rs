@@ -215,6 +215,65 @@ async fn what_masking_would_miss_or_revive_stays_out_whole() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_second_erasure_without_a_record_keeps_out_what_it_could_not_search() -> Result<()> {
+    for is_by_id in [false, true] {
+        let office = Office::start().await?;
+        office.write("wiki/a.md", "# Help\nCall 555 0142. The card is 9911 2233.\n")?;
+        office.import("wiki").await?;
+        let id = office.id_of("card").await?;
+        office.erase("--stdin", "555 0142").await?;
+        let second = if is_by_id {
+            json!({"memory_id": id})
+        } else {
+            json!({"pattern": "9911 [0-9]+"})
+        };
+        office.ben.call("POST /api/admin/erasures", second).await?;
+        office.import("wiki").await?;
+        assert_eq!(office.texts().await?, [""; 0], "by ID: {is_by_id}");
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deleted_message_stays_deleted_when_its_masking_changes() -> Result<()> {
+    let office = Office::start().await?;
+    let erase = async |text: &str| office.ben.call("POST /api/admin/erasures", json!({"text": text})).await;
+    let message = json!({"role": "user", "content": "Dmitri has 555 0142 and 555 0199", "message_id": "1"});
+    let log = json!({"project": "handbook", "session_id": "log", "messages": [message]});
+    let import = async || {
+        office
+            .ben
+            .call("POST /api/transcripts/handoff?first_position=0", log.clone())
+            .await?;
+        anyhow::Ok(office.ben.get("/api/graph/export?format=json").await?["transcripts"].clone())
+    };
+    let first = erase("555 0142").await?;
+    let stored = import().await?;
+    let route = format!("DELETE /api/transcripts/{}", text(&stored, "/0/id"));
+    office.ben.call(&route, json!({})).await?;
+    erase("555 0199").await?;
+    assert_eq!(import().await?, json!([]));
+    let lift = format!("DELETE /api/admin/erasures/texts/{}", text(&first, "/receipt"));
+    office.ben.call(&lift, json!({})).await?;
+    assert_eq!(import().await?, json!([]));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repeated_erasure_renews_its_record() -> Result<()> {
+    let (office, first) = Office::after_erasure().await?;
+    let before = office.ben.get("/api/admin/erasures/texts").await?;
+    assert_eq!(office.erase("--stdin", "555-0142").await?["receipt"], first["receipt"]);
+    let after = office.ben.get("/api/admin/erasures/texts").await?;
+    assert!(
+        text(&after, "/records/0/erased_at") > text(&before, "/records/0/erased_at"),
+        "{after}"
+    );
+    assert!(after["records"][1].is_null(), "{after}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_erasure_beyond_the_limit_succeeds_and_its_page_waits() -> Result<()> {
     let office = Office::start().await?;
     office.write("wiki/help.md", CONTACTS)?;

@@ -66,8 +66,8 @@ async fn a_partner_gets_no_record_and_its_match_is_refused() -> Result<()> {
     let (a, b) = (Site::of(&one.ready)?, Site::of(&two.ready)?);
     let (ana, pia) = (administrator(&one).await?, administrator(&two).await?);
     a.join(&b, None).await?;
-    a.run("share b shop --tenant-id dev").await?;
-    b.run("share a shop --tenant-id dev").await?;
+    a.run("share b * --tenant-id dev").await?;
+    b.run("share a * --tenant-id dev").await?;
     ana.call("POST /api/admin/erasures", json!({"text": "555 0142"}))
         .await?;
     ana.store("shop", "The shop opens at nine").await?;

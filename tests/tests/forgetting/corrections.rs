@@ -7,7 +7,7 @@ use waggle_tests::company::text;
 use super::{Office, chat, memories, search};
 
 /// The lines of a colleague's search that have the first amount, after the user's memory has got a new text.
-async fn lines_after_edit(content: &str) -> Result<Vec<String>> {
+async fn lines_after_edit(content: &str, needs_approval: bool) -> Result<Vec<String>> {
     let office = Office::start().await?;
     let said = "Our hotel budget is 120 euros per night.";
     chat(
@@ -20,7 +20,15 @@ async fn lines_after_edit(content: &str) -> Result<Vec<String>> {
     let all = memories(&office.ben, "shop").await?;
     let own = all.iter().find(|node| text(node, "/content").starts_with("Our hotel"));
     let edit = json!({"node_id": own.map(|node| &node["id"]), "content": content});
-    office.ben.tool("update_node", edit).await?;
+    if needs_approval {
+        office.policy("[approvals]\nhold = true\n").await?;
+        let _held = office.ben.tool("update_node", edit).await;
+        let waiting = office.cara.get("/api/approvals").await?;
+        let route = format!("POST /api/approvals/{}", text(&waiting, "/approvals/0/id"));
+        office.cara.call(&route, json!({"decision": "approve"})).await?;
+    } else {
+        office.ben.tool("update_node", edit).await?;
+    }
     let found = search(&office.cara, "shop", "What is the hotel budget per night?").await?;
     assert!(found.contains(content), "{found}");
     Ok(Vec::from_iter(
@@ -33,19 +41,21 @@ async fn lines_after_edit(content: &str) -> Result<Vec<String>> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn another_value_marks_the_old_statement_and_its_repetitions() -> Result<()> {
-    let lines = lines_after_edit("Our hotel budget is 150 euros per night").await?;
-    assert!(
-        lines
-            .iter()
-            .all(|line| line.contains("outdated") && !line.contains("possibly")),
-        "{lines:?}"
-    );
+    for needs_approval in [false, true] {
+        let lines = lines_after_edit("Our hotel budget is 150 euros per night", needs_approval).await?;
+        assert!(
+            lines
+                .iter()
+                .all(|line| line.contains("outdated") && !line.contains("possibly")),
+            "{lines:?}"
+        );
+    }
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn other_words_for_the_same_value_mark_nothing() -> Result<()> {
-    let lines = lines_after_edit("Hotels may cost up to 120 euros a night").await?;
+    let lines = lines_after_edit("Hotels may cost up to 120 euros a night", false).await?;
     assert!(
         lines.len() > 1 && lines.iter().all(|line| !line.contains("outdated")),
         "{lines:?}"

@@ -23,7 +23,10 @@ pub(super) fn list(client: &Client, tenant: &str, output: OutputArgs) -> Result<
 pub(super) fn lift(client: &Client, tenant: &str, receipt: &str, output: OutputArgs) -> Result<()> {
     let reply = client.delete(&format!("{PATH}/{}?tenant_id={tenant}", percent(receipt)))?;
     output.show(&reply, || {
-        format!("Lifted {}. Imports store that text again.\n", cell(&reply["receipt"]))
+        format!(
+            "Lifted {}. Imports store that text again, unless another record has it.\n",
+            cell(&reply["receipt"])
+        )
     })
 }
 

@@ -102,6 +102,9 @@ pub(super) fn turn(tx: &mut Transaction<'_>, turn: &Turn, message: Option<Messag
             if tx.format >= FormatVersion::FIFTH {
                 tx.clear_flag(RemovalFlag::ConversationMessageGone(name, message.identity));
             }
+            if tx.format >= FormatVersion::TENTH {
+                tx.clear_flag(RemovalFlag::MessageIdGone(&project, name, message.identity));
+            }
         }
     }
     turn_rows::insert(tx, turn, position, message, &draft(vector));

@@ -112,6 +112,9 @@ pub(in crate::apply) fn delete_turn_rows(
         {
             tx.set_flag(RemovalFlag::ConversationMessageGone(session, message.identity));
         }
+        if tx.format >= FormatVersion::TENTH && tx.rows().has_erased_texts() {
+            tx.set_flag(RemovalFlag::MessageIdGone(project, session, message.identity));
+        }
         tx.delete(TenantKey::MessageOf(id));
         tx.delete(TenantKey::Message(
             project.to_owned(),

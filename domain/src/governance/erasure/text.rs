@@ -86,7 +86,10 @@ impl Matcher {
     pub fn new(records: impl IntoIterator<Item = ErasedText>) -> Self {
         let mut groups = BTreeMap::<_, Vec<_>>::new();
         for record in records {
-            if let Some(hash) = record.hash {
+            // A file or a peer may bring a length that no erasure makes, and that would match between any two words.
+            if let Some(hash) = record.hash
+                && hash.length as usize >= TextHash::LETTERS_MIN
+            {
                 groups.entry(hash.length).or_default().push((hash, record));
             }
         }

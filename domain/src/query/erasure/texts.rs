@@ -1,15 +1,17 @@
 //! Reads the records of erased texts, and decides which erased sections they make safe to import again.
 
+use std::collections::BTreeSet;
+
 use super::search::Found;
 use super::sections::{is_frame, own_texts};
 use crate::base::id::{ErasedId, MemoryId};
 use crate::base::removal_flag::RemovalFlag;
 use crate::base::time::Millis;
-use crate::governance::erasure::Target;
 use crate::governance::erasure::literal::Literal;
 use crate::governance::erasure::text::{ErasedText, Matcher};
+use crate::governance::erasure::{ErasedParts, Target};
 use crate::graph::removal::RemovalKey;
-use crate::graph::section::SectionLocation;
+use crate::graph::section::{Presence, SectionLocation};
 use crate::query::ownership::Sources;
 use crate::query::trash::{FIRST_ID, LAST_ID};
 use crate::state::recovery::RemovalRow;
@@ -39,9 +41,14 @@ impl TenantRows<'_> {
         all
     }
 
+    /// Lifted ones count.
+    pub fn has_erased_texts(&self) -> bool {
+        !self.first_erased_texts(1).is_empty()
+    }
+
     /// A number that changes whenever the records do. It is 0 if there are none.
     pub fn erased_texts_version(&self) -> u64 {
-        if self.first_erased_texts(1).is_empty() {
+        if !self.has_erased_texts() {
             return 0;
         }
         self.guards_changed_at().0.unsigned_abs()
@@ -50,7 +57,7 @@ impl TenantRows<'_> {
     /// Whether a record from another site or a file tells this tenant anything.
     pub fn lacks_erased_text(&self, record: &ErasedText) -> bool {
         match self.erased_text(record.id) {
-            Some(own) => own.hash.is_some() && record.hash.is_none(),
+            Some(own) => own.hash.is_some() && (record.hash.is_none() || record.erased_at > own.erased_at),
             None => true,
         }
     }
@@ -60,6 +67,43 @@ impl TenantRows<'_> {
     pub fn is_erased_on_record(&self, section: MemoryId) -> bool {
         let text = self.erased_parts(section).and_then(|parts| parts.text);
         text.is_some_and(|id| self.erased_text(id).is_some())
+    }
+
+    /// The marks that keep such a section out whole after all. A later erasure could not search it, and may have meant its other words.
+    pub fn withholding_marks(&self, section: MemoryId) -> Option<Target> {
+        if !self.is_erased_on_record(section) {
+            return None;
+        }
+        Some(Target::Parts(ErasedParts {
+            is_searched: false,
+            spares_body: false,
+            holders: Vec::new(),
+            text: None,
+            ..self.erased_parts(section)?
+        }))
+    }
+
+    /// [`Self::withholding_marks`] for every section that waits to return with its text masked.
+    pub fn withholding_marks_of_all(&self) -> Vec<Target> {
+        let [first, last] = [FIRST_ID, LAST_ID].map(RemovalKey::ErasedParts);
+        let mut projects = BTreeSet::new();
+        for (_, row) in self.removal_range(first, last, usize::MAX) {
+            if let RemovalRow::ErasedParts(parts) = row
+                && parts.text.is_some()
+            {
+                projects.insert(parts.project);
+            }
+        }
+        let mut targets = Vec::new();
+        for project in projects {
+            // An import deletes the row of a section that has returned.
+            for (key, row) in self.first_sections(project, None, None, usize::MAX) {
+                if row.presence == Presence::Gone {
+                    targets.extend(self.withholding_marks(self.follow(key.memory)));
+                }
+            }
+        }
+        targets
     }
 }
 

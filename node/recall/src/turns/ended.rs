@@ -76,7 +76,7 @@ impl Ended<'_> {
 
     /// Whether an edit has given a memory another value than the one that it took from a turn.
     fn is_corrected(self, turn: &Turn, memory: &Memory) -> bool {
-        if memory.text_version <= 1 || is_only_curated(memory) || is_extracted(memory) {
+        if is_only_curated(memory) || is_extracted(memory) || !has_changed_value(self.rows, memory) {
             return false;
         }
         self.rows.evidence_of(memory, PARTS_MAX).iter().any(|(_, evidence)| {
@@ -149,6 +149,19 @@ impl Ended<'_> {
         });
         ranges
     }
+}
+
+/// Whether an edit has given a memory another value. A note may have had other words than its turn from the start.
+pub fn has_changed_value(rows: TenantRows<'_>, memory: &Memory) -> bool {
+    if memory.text_version <= 1 {
+        return false;
+    }
+    let versions = rows.versions(memory.id, PARTS_MAX);
+    // A peer or an export may bring the memory without them.
+    versions.is_empty()
+        || versions
+            .iter()
+            .any(|earlier| Correction::of(&earlier.content, &memory.content, memory.valid_from).is_some())
 }
 
 /// A sentence without the marks of a list item, a block quote or emphasis around it.

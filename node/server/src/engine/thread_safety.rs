@@ -23,5 +23,5 @@ check_fields! {
     node address last_backup backup_reports shards storage database placement peers moves compressing qdrant indexes
     stored embedder clock tuning reranker options reads long_texts loads warming exports ending disks repair verifier
     load unfit_at too_small_at clock_ahead_ms leaving formats activated caught_up_terms in_place outgrown
-    switch_waited_for agenda arrivals watches section_guards
+    switch_waited_for agenda arrivals watches section_guards erased_texts
 }

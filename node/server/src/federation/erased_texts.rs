@@ -1,5 +1,7 @@
 //! The records of erased texts, between offices. A hash lets its holder test guesses, so a partner gets none and may send none.
 
+use std::time::Duration;
+
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::log::{decode_erased_texts, encode_erased_texts};
@@ -15,7 +17,10 @@ pub(super) fn attach(rows: TenantRows<'_>, peer: &str, request: &Request, respon
         return;
     };
     let version = rows.erased_texts_version();
-    if version == known || FormatVersion(request.format) < FormatVersion::TENTH || !rows.sharing(peer).is_office() {
+    if version == known
+        || FormatVersion(request.format) < FormatVersion::TENTH
+        || !rows.sharing(peer).shares_erased_texts()
+    {
         return;
     }
     response.erased_texts_version = Some(version);
@@ -29,11 +34,16 @@ impl Feed<'_> {
         let decoded = decode_erased_texts(encoded);
         let mut records = decoded.map_err(|bad| CallError::invalid("erased_texts", bad.to_string()))?;
         let news = self.read(move |_, rows, peer| {
-            let is_office = rows.sharing(peer).is_office();
-            records.retain(|record| is_office && rows.lacks_erased_text(record));
-            records
+            records.retain(|record| rows.lacks_erased_text(record));
+            rows.sharing(peer).shares_erased_texts().then_some(records)
         });
-        let news = news.await?;
+        // The shard may not have the rules of a new link yet. Without an error, the session would never fetch the records again.
+        let Some(news) = news.await? else {
+            return Err(CallError::unavailable(
+                "the link's rules have not reached this shard yet",
+                Duration::from_secs(1),
+            ));
+        };
         if news.is_empty() {
             return Ok(());
         }

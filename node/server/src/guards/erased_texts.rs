@@ -1,18 +1,47 @@
 //! Keeps erased texts out of imports. The redaction pass masks them, and this reads their records and audits the matches.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
+
+use moka::sync::Cache;
 
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::governance::audit::{Activity, Audit, Chain, Step};
-use waggle_domain::governance::erasure::text::ErasedText;
+use waggle_domain::governance::erasure::text::{ErasedText, Matcher};
 use waggle_domain::governance::erasure::{self, Erasure};
 use waggle_domain::state::command::Command;
 use waggle_domain::state::min_format::upgrade_required;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::redaction::ErasedTexts;
 
 use crate::call::{Call, ReadAccess};
 use crate::error::CallError;
+
+/// A matcher of 5,000 records takes about a megabyte.
+const MATCHERS_MAX: u64 = 32;
+
+/// The matchers of the tenants that have imported lately, by the version of their records. A folder of notes makes one call for each.
+pub(crate) struct RecentMatchers(Cache<(TenantId, u64), Arc<Matcher>>);
+
+impl Default for RecentMatchers {
+    fn default() -> Self {
+        Self(Cache::new(MATCHERS_MAX))
+    }
+}
+
+impl RecentMatchers {
+    /// `rows` must be those of the whole tenant.
+    pub(crate) fn texts_of(&self, rows: TenantRows<'_>) -> Arc<ErasedTexts> {
+        let version = rows.erased_texts_version();
+        if version == 0 {
+            return Arc::default();
+        }
+        let key = (rows.tenant().clone(), version);
+        let matcher = self.0.get_with(key, || Arc::new(Matcher::new(rows.erased_texts())));
+        Arc::new(ErasedTexts::new(matcher))
+    }
+}
 
 /// The texts that a call must mask. Only an import that stores has any: a dry run would let its caller test guesses unseen.
 pub(crate) async fn load(call: &Call, is_stored_import: bool) -> Result<Arc<ErasedTexts>, CallError> {
@@ -20,8 +49,7 @@ pub(crate) async fn load(call: &Call, is_stored_import: bool) -> Result<Arc<Eras
         return Ok(Arc::default());
     }
     let all = call.with_access(ReadAccess::WholeTenant);
-    all.read(|_, rows| Ok(Arc::new(ErasedTexts::new(rows.erased_texts()))))
-        .await
+    all.read(|engine, rows| Ok(engine.erased_texts.texts_of(rows))).await
 }
 
 /// The event for the matches so far, if there are any. A match confirms a guess, so the event must precede any reply that shows one.
@@ -66,7 +94,12 @@ pub(crate) async fn adopt(call: &Call, mut records: Vec<ErasedText>, is_dry_run:
         }
         records.retain(|record| rows.lacks_erased_text(record));
         let all = [rows.erased_texts().as_slice(), &records].concat();
-        if all.iter().filter(|record| record.hash.is_some()).count() > ErasedText::KEPT_MAX {
+        let in_force = BTreeSet::from_iter(
+            all.iter()
+                .filter(|record| record.hash.is_some())
+                .map(|record| record.id),
+        );
+        if in_force.len() > ErasedText::KEPT_MAX {
             let why = format!(
                 "the tenant would have more than {} erased texts on record; lift some with `waggle erase --lift`",
                 ErasedText::KEPT_MAX

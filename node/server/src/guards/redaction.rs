@@ -136,7 +136,7 @@ pub(crate) fn with_pass<T>(
 /// the matches of erased texts. Blocks.
 pub(crate) fn screen(engine: &Engine, rows: TenantRows<'_>, mut batch: Batch) -> (Batch, Arc<ErasedTexts>) {
     let policies = rows.policy_view();
-    let erased = Arc::new(ErasedTexts::new(rows.erased_texts()));
+    let erased = engine.erased_texts.texts_of(rows);
     if policies.settings.has_section(SECTION) || !erased.is_empty() {
         with_pass(engine, &policies, Texts::Stored, |pass| {
             pass.mask_erased(&erased, Millis(0));

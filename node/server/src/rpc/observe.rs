@@ -136,7 +136,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
     let written = match call.propose(Command::Remember(Box::new(command))).await {
         // An approver would see only hidden words, so the caller must learn that the exchange is not kept.
         Err(error) if screened.is_refused() && error.is_pending_approval() => {
-            Box::pin(screened.confirm_refusal(&call)).await;
+            Box::pin(screened.confirm(&call)).await;
             return Ok(ObserveReply {
                 is_forgotten: true,
                 ..ObserveReply::default()
@@ -153,7 +153,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
     reply.has_hidden_words = !screened.hidden.is_empty();
     reply.may_be_request = screened.may_be_request;
     reply.is_forgotten = screened.is_refused();
-    Box::pin(screened.confirm_refusal(&call)).await;
+    Box::pin(screened.confirm(&call)).await;
     if over_limit {
         reply.extraction_errors.push("extraction_limit".to_owned());
     }

@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::time::Millis;
+use waggle_domain::governance::approval::Review;
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::correction::Correction;
-use waggle_recall::turns::exchange;
+use waggle_recall::turns::{exchange, has_changed_value};
 
 use super::forget::is_only_derived;
 use super::store_memory::supersede;
@@ -21,13 +22,18 @@ const EVIDENCE_MAX: usize = 32;
 pub(super) async fn replace(call: &Call, corrected: MemoryId) -> Result<(), CallError> {
     let writer = call.without_request().with_access(ReadAccess::WholeTenant);
     let found = writer.read(move |engine, rows| Ok(find(rows, corrected, engine.now(rows))));
-    supersede::close(&writer, corrected, found.await?).await.map(drop)
+    supersede::close(&writer, corrected, found.await?, Some(Review::Waived))
+        .await
+        .map(drop)
 }
 
 fn find(rows: TenantRows<'_>, corrected: MemoryId, now: Millis) -> Vec<MemoryId> {
     let Some(memory) = rows.memory(corrected).filter(|one| one.state_at(now) == State::Current) else {
         return Vec::new();
     };
+    if !has_changed_value(rows, &memory) {
+        return Vec::new();
+    }
     let mut corrections = Vec::new();
     let mut turns = BTreeSet::new();
     let mut candidates = BTreeSet::new();

@@ -138,7 +138,7 @@ pub(super) async fn handle(
     };
     let stored_id = remembered.memories.first().map(|stored| stored.id);
     let superseded = match stored_id {
-        Some(id) => supersede::close(&call, id, replaced.clone()).await?,
+        Some(id) => supersede::close(&call, id, replaced.clone(), None).await?,
         None => Vec::new(),
     };
     let possibly_outdated = supersede::possibly_outdated(&call, &remembered.memories, neighbours).await;

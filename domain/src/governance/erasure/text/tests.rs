@@ -58,6 +58,21 @@ fn a_text_with_few_letters_has_no_hash() {
 }
 
 #[test]
+fn a_record_of_an_empty_text_matches_nothing() {
+    let hash = TextHash {
+        salt: [1; 16],
+        digest: digest([1; 16], b""),
+        length: 0,
+        checksum: 0,
+    };
+    let empty = ErasedText {
+        hash: Some(hash),
+        ..record(1, "")
+    };
+    assert_eq!(Matcher::new([empty]).find("two words"), []);
+}
+
+#[test]
 fn a_stored_hash_keeps_its_value() {
     let hash = TextHash::of("Zoë: 555-0142", [7; 16]).unwrap();
     assert!(hash.is_of("zoë 5550142") && !hash.is_of("zoe 5550142"));

@@ -80,13 +80,16 @@ pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<Erase
     let mut record = None;
     // First, so that an import during the scan masks the text already.
     if let Some(Selector::Text(text)) = request.selector.clone() {
-        match texts::record(call, text, request.dry_run).await? {
+        match texts::record(call, text, request.dry_run, request.cursor.is_empty()).await? {
             Protection::Record(kept) => record = Some(kept),
             Protection::None(why) => reply.not_recorded = why,
         }
     }
     if let Some(record) = record.filter(|_| !request.dry_run) {
         reply.receipt = record.id.bytes().to_vec();
+    }
+    if record.is_none() && !request.dry_run && request.cursor.is_empty() {
+        Box::pin(withhold_unsearched(call, Arc::clone(&selection))).await?;
     }
     let mut pages = BTreeSet::new();
     loop {
@@ -167,6 +170,26 @@ pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<Erase
             }
         }
     }
+}
+
+/// A section that was erased for a text on record returns at the next import, with that text masked. Until then, no erasure can search its
+/// other words. So an erasure that makes no record, and may mean those words, keeps the whole section out.
+async fn withhold_unsearched(call: &Call, selection: Arc<Selection>) -> Result<(), CallError> {
+    let found = call.read(move |_, rows| {
+        Ok(match &*selection {
+            Selection::Text(_) | Selection::Pattern(_) => rows.withholding_marks_of_all(),
+            Selection::Names(_) => Vec::from_iter(
+                selection
+                    .memory()
+                    .and_then(|id| rows.withholding_marks(rows.follow(id))),
+            ),
+        })
+    });
+    for targets in found.await?.chunks(TARGETS_PER_COMMAND) {
+        let step = Step::Remove(targets.to_vec());
+        call.propose_always(command(&call.tenant, step)).await?;
+    }
+    Ok(())
 }
 
 pub(super) async fn mark_reviewed(call: &Call, given: &[Vec<u8>]) -> Result<(), CallError> {

@@ -20,7 +20,13 @@ pub(super) enum Protection {
 }
 
 /// The record of a text, which is stored unless the tenant has one already. In a dry run, it is the one that would be stored.
-pub(super) async fn record(call: &Call, text: String, is_dry_run: bool) -> Result<Protection, CallError> {
+/// `is_first_call` is false for the calls that continue an erasure from its cursor.
+pub(super) async fn record(
+    call: &Call,
+    text: String,
+    is_dry_run: bool,
+    is_first_call: bool,
+) -> Result<Protection, CallError> {
     let mut salt = [0; 16];
     getrandom::fill(&mut salt).map_err(|error| CallError::halted("draw a salt", &error))?;
     let Some(hash) = TextHash::of(&text, salt) else {
@@ -40,8 +46,19 @@ pub(super) async fn record(call: &Call, text: String, is_dry_run: bool) -> Resul
     let stored = call.read(|_, rows| Ok(in_force(rows))).await?;
     // A dry run is not audited, so it must not tell whether a text is on record.
     let is_same = |record: &&ErasedText| !is_dry_run && record.hash.is_some_and(|hash| hash.is_of(&text));
-    if let Some(earlier) = stored.iter().find(is_same) {
-        return Ok(Protection::Record(*earlier));
+    let mut earlier = Vec::from_iter(stored.iter().filter(is_same).copied());
+    if let Some((first, twins)) = earlier.split_first_mut() {
+        // Somebody may have typed the text since, and a hook may deliver that late.
+        first.erased_at = new.erased_at;
+        // Two offices may each have made a record. One receipt must be enough to lift it.
+        for twin in twins {
+            twin.hash = None;
+        }
+        let kept = *first;
+        if is_first_call {
+            call.propose_always(keep_command(&call.tenant, earlier)).await?;
+        }
+        return Ok(Protection::Record(kept));
     }
     if stored.len() < ErasedText::KEPT_MAX {
         if is_dry_run {

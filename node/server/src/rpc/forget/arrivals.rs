@@ -37,6 +37,8 @@ pub(in crate::rpc) struct Screened {
     pub(in crate::rpc) may_be_request: bool,
     /// The watches that take it for a request that was not quoted.
     refusing: Vec<Watch>,
+    /// The watches that have waited for a chat until this one.
+    answered: Vec<Watch>,
     /// The watches that it was compared with.
     watches: Vec<Watch>,
 }
@@ -48,19 +50,21 @@ impl Screened {
     }
 
     /// For a call that can no longer fail. From now on, the same words are the agent's deliberate repeat.
-    pub(in crate::rpc) async fn confirm_refusal(&mut self, call: &Call) {
+    pub(in crate::rpc) async fn confirm(&mut self, call: &Call) {
         for watch in &mut self.refusing {
             watch.next_chat = NextChat::Refused(call.request_id().cloned());
             watch.has_found_request = true;
             call.engine.watches.update(&call.tenant, watch);
+        }
+        for watch in self.refusing.iter().chain(&self.answered) {
             // Without this row, the next leader refuses one more chat, which its agent can repeat too.
             let mut command = Forget::new(call.tenant.clone());
-            command.watch = Some((watch.owner, WatchChange::ChatRefused(watch.item)));
+            command.watch = Some((watch.owner, WatchChange::ChatCame(watch.item)));
             let command = Command::Forget(Box::new(command));
             if call.engine.placement.load().may_use(command.min_format())
                 && let Err(error) = call.engine.execute(call.shard, command).await
             {
-                tracing::debug!(?error, "could not note that a chat was refused");
+                tracing::debug!(?error, "could not note that an awaited chat has come");
             }
         }
     }
@@ -139,6 +143,7 @@ pub(in crate::rpc) async fn after_chat(
     screened.hidden.extend(late.hidden);
     screened.may_be_request |= late.may_be_request;
     screened.refusing.extend(late.refusing);
+    screened.answered.extend(late.answered);
     Ok(())
 }
 
@@ -266,6 +271,12 @@ async fn compare(
                     call.engine.watches.keep(&call.tenant, rules.watch.clone());
                 }
                 screened.refusing.push(rules.watch.clone());
+            } else if screened
+                .watches
+                .iter()
+                .any(|before| before.is(&rules.watch) && has_ended_wait(before, &rules.watch))
+            {
+                screened.answered.push(rules.watch.clone());
             }
         }
         screened.may_be_request = similar.contains(&true) && !screened.is_refused();
@@ -275,6 +286,11 @@ async fn compare(
         call.engine.watches.update(&call.tenant, &rules.watch);
     }
     Ok((screened, plan))
+}
+
+/// Whether a chat had the quoted request, or was the next one and is about something else.
+fn has_ended_wait(before: &Watch, after: &Watch) -> bool {
+    (after.has_found_request && !before.has_found_request) || (before.next_chat.is_open() && !after.next_chat.is_open())
 }
 
 /// The caller's watches of a period. Those that an earlier leader began have lost their quotes, and are read from the tenant's rows.

@@ -51,6 +51,7 @@ impl Sequence {
         let project = scope.project_key();
         // A hook and an import, or two releases, may disagree on whether a person wrote a prompt.
         let is_episode = CODING_CLIENTS.contains(&scope.agent_id.as_str());
+        let is_import = call.is_import;
         let mut given = Vec::with_capacity(messages.len());
         for part in messages.chunks(LOOKUPS_MAX) {
             let asked: Vec<_> = part
@@ -88,7 +89,15 @@ impl Sequence {
                             // Other IDs, such as numbers, recur in other people's conversations.
                             let anywhere =
                                 unmasked.map(|_| RemovalFlag::ConversationMessageGone(&session, identity).key());
-                            let mut marks = contents.into_iter().chain(unmasked).map(mark).chain(anywhere);
+                            // Another erasure or a lift changes how a file's message is masked.
+                            let by_id =
+                                is_import.then(|| RemovalFlag::MessageIdGone(&project, &session, identity).key());
+                            let mut marks = contents
+                                .into_iter()
+                                .chain(unmasked)
+                                .map(mark)
+                                .chain(anywhere)
+                                .chain(by_id);
                             let erased = message.is_none() && marks.any(|mark| rows.has_flag_key(mark));
                             // Nothing is extracted from a prompt that is stored as a program's.
                             let is_other = message.is_some_and(|message| {

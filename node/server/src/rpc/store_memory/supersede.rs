@@ -6,6 +6,7 @@ use waggle_domain::base::id::{Item, LinkId, MemoryId, TurnId};
 use waggle_domain::base::kind::{Kind, Relationship};
 use waggle_domain::base::scope::{Scope, namespace_of};
 use waggle_domain::base::statement::Statement;
+use waggle_domain::governance::approval::Review;
 use waggle_domain::governance::repositories::ALL;
 use waggle_domain::graph::memory::{Memory, State, VectorDraft};
 use waggle_domain::graph::metadata::CallerMetadata;
@@ -210,7 +211,12 @@ pub(super) fn command(remember: Remember, old: &[MemoryId]) -> Command {
 
 /// Returns those of `old` that `new` has replaced. What format 9 leaves open across a join is closed here with further
 /// commands; repeating the call completes an interrupted one.
-pub(in crate::rpc) async fn close(call: &Call, new: MemoryId, old: Vec<MemoryId>) -> Result<Vec<Vec<u8>>, CallError> {
+pub(in crate::rpc) async fn close(
+    call: &Call,
+    new: MemoryId,
+    old: Vec<MemoryId>,
+    review: Option<Review>,
+) -> Result<Vec<Vec<u8>>, CallError> {
     let mut closed = Vec::new();
     let mut step = 0;
     for id in old.into_iter().filter(|id| *id != new) {
@@ -224,7 +230,7 @@ pub(in crate::rpc) async fn close(call: &Call, new: MemoryId, old: Vec<MemoryId>
         if successor.is_none() {
             let link = match link {
                 Some(link) => link,
-                None => link_update(&call.step(step), new, id).await?,
+                None => link_update(&call.step(step), new, id, review).await?,
             };
             let command = ResolveConflict {
                 tenant: call.tenant.clone(),
@@ -233,7 +239,9 @@ pub(in crate::rpc) async fn close(call: &Call, new: MemoryId, old: Vec<MemoryId>
                 note: RememberLinked::NOTE.to_owned(),
                 valid_to: None,
             };
-            call.step(step + 1).propose(Command::ResolveConflict(command)).await?;
+            call.step(step + 1)
+                .propose(reviewed(Command::ResolveConflict(command), review))
+                .await?;
         }
         if successor.is_none_or(|successor| successor == new) {
             closed.push(id.bytes().to_vec());
@@ -242,7 +250,19 @@ pub(in crate::rpc) async fn close(call: &Call, new: MemoryId, old: Vec<MemoryId>
     Ok(closed)
 }
 
-async fn link_update(call: &Call, source: MemoryId, target: MemoryId) -> Result<LinkId, CallError> {
+fn reviewed(command: Command, review: Option<Review>) -> Command {
+    match review {
+        Some(review) => Command::Reviewed(review, Box::new(command)),
+        None => command,
+    }
+}
+
+async fn link_update(
+    call: &Call,
+    source: MemoryId,
+    target: MemoryId,
+    review: Option<Review>,
+) -> Result<LinkId, CallError> {
     let command = StoreLink {
         tenant: call.tenant.clone(),
         id: plan::new_link_id(),
@@ -251,7 +271,11 @@ async fn link_update(call: &Call, source: MemoryId, target: MemoryId) -> Result<
         relationship: Relationship::Updates,
         weight_thousandths: 1_000,
     };
-    match call.propose(Command::StoreLink(command)).await?.outcome {
+    match call
+        .propose(reviewed(Command::StoreLink(command), review))
+        .await?
+        .outcome
+    {
         Outcome::LinkStored { id, .. } => Ok(id),
         _ => Err(CallError::halted("store a link", &"the outcome is of another command")),
     }
