@@ -66,6 +66,8 @@ pub struct BundleRequest<'a> {
     pub memories: &'a [MemoryId],
     /// Turns that were found, best first.
     pub turns: &'a [TurnId],
+    /// Those of them of which a part no longer holds.
+    pub possibly_outdated: &'a [TurnId],
     /// Whether weak links are shown.
     pub weak_links: WeakLinks,
     /// Who reads it.

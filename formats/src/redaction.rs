@@ -22,7 +22,8 @@ pub use records::ImportRedactor;
 pub(crate) const PLACEHOLDER_PREFIX: &str = "[REDACTED:";
 
 /// What a writer is told.
-pub const MASKED: &str = "redacted: a part of the text, such as a credential, was masked before it was stored";
+pub const MASKED: &str =
+    "redacted: a part of the text, such as a credential or an erased text, was masked before it was stored";
 pub const PRIVATE_TEXT_REMOVED: &str = "the text between <private> tags was left out";
 
 /// A text without its secrets.

@@ -45,6 +45,7 @@ impl Asked {
             generated_at: NOW,
             memories: &self.memories,
             turns: &self.turns,
+            possibly_outdated: &[],
             weak_links: self.weak_links,
             audience: self.audience,
             format: self.format,

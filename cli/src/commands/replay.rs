@@ -121,7 +121,15 @@ fn readable(replay: &Value) -> String {
         } else {
             ""
         };
-        shown.push_str(&format!("{when} {role}{place}{cut}\n{}\n\n", text(entry, "content")));
+        let mark = if entry["superseded"] == true {
+            " [possibly outdated]"
+        } else {
+            ""
+        };
+        shown.push_str(&format!(
+            "{when} {role}{place}{mark}{cut}\n{}\n\n",
+            text(entry, "content")
+        ));
     }
     shown
 }

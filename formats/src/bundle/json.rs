@@ -173,7 +173,7 @@ fn edge(link: &Link) -> Value {
 }
 
 fn hit(hit: &Hit) -> Value {
-    json!({
+    let mut shown = json!({
         "turn_id": hit.turn_id,
         "session_id": hit.session_id,
         "turn_index": hit.turn_index,
@@ -181,7 +181,11 @@ fn hit(hit: &Hit) -> Value {
         "text": hit.text,
         "observed_at": hit.observed_at.to_string(),
         "node_ids": hit.memories.iter().map(ToString::to_string).collect::<Vec<_>>(),
-    })
+    });
+    if hit.is_possibly_outdated {
+        shown["possibly_outdated"] = true.into();
+    }
+    shown
 }
 
 fn changed(change: &Change, view: &View<'_>) -> Value {

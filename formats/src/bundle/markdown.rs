@@ -321,7 +321,12 @@ fn replay(view: &View<'_>, audience: Audience, passages: &PassageFinder) -> Vec<
             Audience::Llm => format!(" [turn {}]", hit.turn_id),
             Audience::Human => String::new(),
         };
-        format!("- {}, {at}: \"{}\"{id}\n", hit.role, quoted(&hit.text))
+        let mark = if hit.is_possibly_outdated {
+            ", possibly outdated"
+        } else {
+            ""
+        };
+        format!("- {}, {at}{mark}: \"{}\"{id}\n", hit.role, quoted(&hit.text))
     };
     let hits = view.replay.iter().map(hit);
     let support = view.nodes.iter().flat_map(|node| &node.support);

@@ -9,6 +9,7 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::extension;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::{Memory, State};
+use waggle_language::correction::Correction;
 
 use super::{BundleRequest, WeakLinks};
 use crate::graph::Graph;
@@ -58,6 +59,7 @@ pub(super) struct Hit {
     pub(super) text: String,
     pub(super) observed_at: Millis,
     pub(super) memories: Vec<MemoryId>,
+    pub(super) is_possibly_outdated: bool,
 }
 
 /// A change of a memory.
@@ -121,8 +123,12 @@ impl<'a> Node<'a> {
             .record(memory.id)
             .map(|r| r.evidence.as_slice())
             .unwrap_or_default();
+        // After a correction, the memory still rests on the words that had the old value, and has them as an alias.
+        let holds =
+            |text: &str| memory.text_version <= 1 || Correction::of(text, &memory.content, memory.valid_from).is_none();
+        let aliases = memory.aliases.iter().filter(|alias| holds(&alias.text));
         let mut support = Vec::new();
-        for (_, evidence) in evidence.iter().rev() {
+        for (_, evidence) in evidence.iter().rev().filter(|(_, evidence)| holds(&evidence.text)) {
             let text = redactor.again(&evidence.text);
             if support.len() >= SUPPORT_MAX || text.trim().is_empty() || !said.insert(name_key(&text)) {
                 continue;
@@ -140,7 +146,7 @@ impl<'a> Node<'a> {
             memory,
             label,
             content,
-            aliases: memory.aliases.iter().map(|alias| redactor.text(&alias.text)).collect(),
+            aliases: aliases.map(|alias| redactor.text(&alias.text)).collect(),
             tags: extension::visible(&memory.tags)
                 .iter()
                 .map(|tag| redactor.text(tag))
@@ -167,6 +173,7 @@ fn hits(
             role: turn.role,
             text: redactor.text(&turn.text),
             observed_at: turn.observed_at,
+            is_possibly_outdated: request.possibly_outdated.contains(&turn.id),
             memories: turn.memories.iter().filter(|id| chosen.contains(id)).copied().collect(),
         })
         .collect()

@@ -142,9 +142,12 @@ impl Operation for ExportContextBundle {
         // An export has a turn's hidden words too, so the bundle takes each text from the search.
         let mut texts = BTreeMap::new();
         let mut ids = Vec::new();
-        for turn in turns {
+        let mut possibly_outdated = Vec::new();
+        // A bundle has what holds now, of messages as of memories.
+        for turn in turns.into_iter().filter(|turn| !turn.superseded) {
             if let Ok(id) = turn.turn_id.try_into().map(TurnId::from_bytes) {
                 ids.push(id);
+                possibly_outdated.extend(turn.possibly_outdated.then_some(id));
                 texts.insert(id, turn.text);
             }
         }
@@ -185,6 +188,7 @@ impl Operation for ExportContextBundle {
                     generated_at,
                     memories: &memories,
                     turns: &turns,
+                    possibly_outdated: &possibly_outdated,
                     weak_links: if export.weak_links {
                         WeakLinks::Shown
                     } else {

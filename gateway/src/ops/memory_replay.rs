@@ -83,7 +83,7 @@ output! {
         spans: Vec<[u32; 2]>,
         content_bytes: usize,
         truncated: bool,
-        /// With `around`: it says something that has been retired or replaced.
+        /// It says something that has been retired, replaced or corrected.
         superseded?: bool,
     }
 

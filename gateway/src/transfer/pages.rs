@@ -95,6 +95,7 @@ impl Writing<'_> {
             generated_at: Millis(self.export.exported_at),
             memories: &best_connected(&graph, Millis(self.export.exported_at), BUNDLE_NODES),
             turns: &[],
+            possibly_outdated: &[],
             weak_links: if self.export.weak_links {
                 WeakLinks::Shown
             } else {

@@ -40,11 +40,21 @@ impl Import<'_> {
         for page in related {
             let stored = self.stored_sections(self.source.digest(), page);
             let current = stored.iter().filter(|stored| !stored.is_rewritten());
-            let old = BTreeSet::from_iter(
+            let mut old = BTreeSet::from_iter(
                 current
                     .flat_map(|stored| matching.digests_of(&stored.place, &stored.digests))
                     .map(text_digest),
             );
+            // The file has changed a removed section, and still has some of its sentences. Those are a part of the page too.
+            for removed in stored.iter().filter(|stored| stored.is_rewritten()) {
+                let digests = matching.digests_of(&removed.place, &removed.digests);
+                old.extend(
+                    digests
+                        .into_iter()
+                        .filter(|digest| matching.has(*digest))
+                        .map(text_digest),
+                );
+            }
             let shared = old.iter().filter(|digest| matching.has(**digest)).count();
             let size = old.len().max(matching.distinct_units());
             if shared > 0 && 2 * shared >= size {

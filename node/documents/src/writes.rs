@@ -16,6 +16,7 @@ use waggle_domain::graph::memory::{Memory, VectorDraft};
 use waggle_domain::graph::section::{SectionLocation, wording_of};
 use waggle_domain::state::command::{NewEvidence, NewMemory, Remember, UpdateMemory};
 use waggle_domain::state::sections::{ChangeSections, Revision};
+use waggle_formats::redaction::ERASED_PLACEHOLDER;
 use waggle_formats::vault::documents::units::short_text_digest;
 use waggle_formats::vault::documents::{Page, derived_id};
 use waggle_language::deleted::generations;
@@ -172,7 +173,8 @@ pub(crate) fn plan(
         }
         stored.digests == matching.units.digests(&slot.units) || (stored.correction.is_some() && is_only_masked())
     };
-    let dropped = Vec::from_iter(matching.unsettled().into_iter().map(|index| &matching.stored[index]));
+    let mut dropped = Vec::from_iter(matching.unsettled().into_iter().map(|index| &matching.stored[index]));
+    dropped.retain(|stored| !is_masked_by_peer(matching, stored));
     let has_changed = !matching.slots.iter().all(is_same) || dropped.iter().any(|stored| stored.may_be_revised());
     let with_memory = matching.stored.iter().filter(|stored| stored.memory.is_some());
     let stored_date = with_memory.filter_map(|stored| stored.place.date).max();
@@ -215,6 +217,21 @@ pub(crate) fn plan(
         writer.end_whole_note(note);
     }
     writer.finish()
+}
+
+/// A partner has erased a text, and imported the page again with that text masked. This site has no record of the text, and so keeps the
+/// erased section out whole. The masked section only looks as if the file had dropped it.
+fn is_masked_by_peer(matching: &Matching<'_>, stored: &StoredSection) -> bool {
+    let is_in_file = |erased: &StoredSection| {
+        erased.correction == Some(Correction::Erased)
+            && erased.place.heading == stored.place.heading
+            && erased.digests.iter().all(|digest| matching.has_alike(*digest))
+    };
+    let is_masked = stored
+        .memory
+        .as_ref()
+        .is_some_and(|memory| memory.content.contains(ERASED_PLACEHOLDER));
+    is_masked && matching.stored.iter().any(is_in_file)
 }
 
 impl<'w, 'a> Writer<'w, 'a> {

@@ -218,6 +218,23 @@ fn the_unchanged_sentences_of_a_deleted_section_stay_out_until_a_release() {
 }
 
 #[test]
+fn a_deleted_section_that_has_changed_stays_out_of_its_renamed_page() {
+    let page = |day: &str| {
+        format!(
+            "# Staff\nDmitri is leaving. He gets four months. Olga takes over. Stocktake is on {day}.\n# Cars\nPark behind.\n"
+        )
+    };
+    let mut shard = Shard::new("wiki");
+    shard.import(&[("a.md", &page("Friday"))]);
+    shard.delete(&shard.with("Dmitri"));
+    for path in ["a.md", "b.md", "b.md"] {
+        shard.import(&[(path, &page("Monday"))]);
+        let all = shard.texts().concat();
+        assert!(!all.contains("Dmitri") && all.contains("Monday"), "{path}: {all}");
+    }
+}
+
+#[test]
 fn the_report_names_a_pin_that_ends_with_its_section() {
     let mut shard = Shard::new("wiki");
     let rest = "# Bicycles\nUse the shed.\n";

@@ -59,6 +59,28 @@ async fn an_office_that_joins_later_masks_the_text_until_either_site_lifts_it() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_partners_import_of_the_same_file_leaves_the_masked_section() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let one = Dev::start(&folder.path().join("a"))?;
+    let two = Dev::start(&folder.path().join("b"))?;
+    let (a, b) = (Site::of(&one.ready)?, Site::of(&two.ready)?);
+    let (ana, pia) = (administrator(&one).await?, administrator(&two).await?);
+    a.join(&b, None).await?;
+    a.run("share b shop --tenant-id dev").await?;
+    b.run("share a shop --tenant-id dev").await?;
+    import(&pia, "wiki").await?;
+    a.holds("555 0142", true).await?;
+    ana.call("POST /api/admin/erasures", json!({"text": "555 0142"}))
+        .await?;
+    import(&ana, "wiki").await?;
+    b.holds("Call Hana on [REDACTED:erased].", true).await?;
+    import(&pia, "wiki").await?;
+    b.holds("Call Hana on [REDACTED:erased].", true).await?;
+    b.holds("555 0142", false).await?;
+    one.stop().and(two.stop())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_partner_gets_no_record_and_its_match_is_refused() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let one = Dev::start(&folder.path().join("a"))?;

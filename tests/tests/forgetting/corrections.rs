@@ -4,7 +4,7 @@ use anyhow::Result;
 use serde_json::json;
 use waggle_tests::company::text;
 
-use super::{Office, chat, memories, search};
+use super::{Office, chat, memories, memory_with, search};
 
 /// The lines of a colleague's search that have the first amount, after the user's memory has got a new text.
 async fn lines_after_edit(content: &str, needs_approval: bool) -> Result<Vec<String>> {
@@ -50,6 +50,19 @@ async fn another_value_marks_the_old_statement_and_its_repetitions() -> Result<(
             "{lines:?}"
         );
     }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_bundle_and_a_label_lose_the_old_statement() -> Result<()> {
+    let office = Office::start().await?;
+    chat(&office.ben, "shop", "Alice Johnson leads the billing team.", "OK.").await?;
+    let id = memory_with(&office.ben, "shop", "Alice").await?;
+    let edit = json!({"node_id": id, "content": "Maria Gomez leads the billing team"});
+    office.ben.tool("update_node", edit).await?;
+    let asked = json!({"project": "shop", "mode": "query", "query": "who leads billing"});
+    let bundle = office.cara.tool("export_context_bundle", asked).await?.to_string();
+    assert!(bundle.contains("Maria") && !bundle.contains("Alice"), "{bundle}");
     Ok(())
 }
 

@@ -4,7 +4,6 @@ use anyhow::Result;
 use serde_json::json;
 use waggle_domain::state::curation::{DEMOTED, PINNED};
 
-use super::label_of;
 use waggle_config::limits::CONTENT_BYTES_MAX;
 
 use crate::client::{ClientArgs, percent};
@@ -78,22 +77,13 @@ pub(crate) fn edit(args: &Edit) -> Result<()> {
         args.valid_to.as_deref()
     };
     let mut arguments = json!({"node_id": args.id, "content": content, "label": args.label, "valid_to": valid_to});
-    let mut old = Memory::default();
-    if !args.tags.is_empty() || (args.content.is_some() && args.label.is_none()) {
+    if !args.tags.is_empty() {
         let asked = json!({"node_id": args.id, "max_depth": 0, "include_invalidated": true});
         let (found, _) = client.tool("get_related", &asked)?;
-        old = decode::<Recall>(&found)?.nodes.into_iter().next().unwrap_or_default();
-    }
-    if !args.tags.is_empty() {
+        let old = decode::<Recall>(&found)?.nodes.into_iter().next().unwrap_or_default();
         // Leaving these out would change the memory's place on the page.
         let placement = old.tags.iter().filter(|tag| [PINNED, DEMOTED].contains(&tag.as_str()));
         arguments["tags"] = json!(args.tags.iter().chain(placement).collect::<Vec<_>>());
-    }
-    // Otherwise the old wording would still be found, and shown, through the label.
-    if let (Some(content), None) = (&content, &args.label)
-        && old.content.trim_start().starts_with(old.label.trim_end_matches('…'))
-    {
-        arguments["label"] = json!(label_of(content));
     }
     let (data, _) = client
         .tool("update_node", &arguments)

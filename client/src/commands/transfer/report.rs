@@ -77,7 +77,8 @@ fn findings(report: &Value) -> String {
     for mut conflict in conflicts {
         // The reason is the same for a deleted item and an erased one.
         if ["erased", "erased_here"].contains(&conflict.reason.as_str()) {
-            conflict.reason = "was deleted or erased here; `import --undelete` brings back a deleted one".to_owned();
+            conflict.reason =
+                "was deleted or erased here; `import --undelete` brings back only a deleted note".to_owned();
             conflict.field.clear();
         }
         let words = if report.format == "vault" {

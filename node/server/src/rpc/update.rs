@@ -10,7 +10,7 @@ use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::state::command::{Command, ResolveConflict, UpdateMemory};
 use waggle_domain::state::curation::is_extracted;
 use waggle_domain::state::outcome::Outcome;
-use waggle_language::extract::RULES_VERSION;
+use waggle_language::extract::{RULES_VERSION, first_words};
 use waggle_language::read::StatementInput;
 use waggle_proto::wire::{self, UpdateMemoryReply, UpdateMemoryRequest};
 
@@ -22,6 +22,9 @@ use crate::engine::Engine;
 use crate::engine::embed::passages;
 use crate::error::CallError;
 use crate::plan;
+
+/// The fewest words of a label that states something.
+const STATEMENT_WORDS_MIN: usize = 3;
 
 /// Most attempts of one update against others at the same memory; then the caller hears of the conflict.
 const ATTEMPTS_MAX: u32 = 64;
@@ -229,11 +232,25 @@ async fn update_once(
     Ok(Some((written.outcome, near, overwritten)))
 }
 
+/// A label that only quotes the start of the old text would go on showing that text. A shorter one is taken for a title, and stays.
+fn following_label(current: &Memory, content: &str) -> Option<String> {
+    let on_one_line = |text: &str| Vec::from_iter(text.split_whitespace()).join(" ");
+    let quoted = on_one_line(current.label.trim_end_matches('…'));
+    let first_line = on_one_line(current.content.trim_start().lines().next()?);
+    let is_statement = quoted.split(' ').count() >= STATEMENT_WORDS_MIN || quoted == first_line.trim_end_matches('.');
+    let is_outdated = on_one_line(&current.content).starts_with(&quoted) && !on_one_line(content).starts_with(&quoted);
+    let label = first_words(content);
+    (is_statement && is_outdated && !current.attributes().is_document() && !label.is_empty()).then_some(label)
+}
+
 async fn planned(
     call: &Call,
-    request: UpdateMemoryRequest,
+    mut request: UpdateMemoryRequest,
     current: Memory,
 ) -> Result<(UpdateMemory, Vec<plan::Near>), CallError> {
+    if let (None, Some(content)) = (&request.label, &request.content) {
+        request.label = following_label(&current, content);
+    }
     let changes_text = request.label.is_some() || request.content.is_some();
     let label = request.label.as_deref().unwrap_or(&current.label);
     let content = request.content.as_deref().unwrap_or(&current.content);

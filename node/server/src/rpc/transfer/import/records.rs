@@ -23,7 +23,7 @@ use waggle_domain::state::import::{ImportStrategy, RecordKind, overwrites_newer}
 use waggle_domain::state::outcome::Rejection;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::redaction::{ImportRedactor, Pass};
-use waggle_language::deleted::{deleted_spans, keep_for_import};
+use waggle_language::deleted::{blank_for_export, deleted_spans, keep_for_import};
 use waggle_proto::log::{decode_record, encode_record};
 use waggle_proto::wire::import_head::Strategy;
 use waggle_proto::wire::{ImportHead, RenamedMemory};
@@ -159,6 +159,9 @@ impl Reader {
                 let why = "is needed: a peer was evicted from a project of this file, and an erasure by text could not search the file's \
                            older records. An administrator can pass --accept-unsearched, and then erase the text again";
                 return Err(CallError::invalid("accept_unsearched", why));
+            }
+            if self.preparation.new_ids {
+                blank_as_here(rows, &mut record);
             }
             let deleted_sources = match &mut record {
                 Record::Turn(turn, _) => DeletedSource::detach(turn),
@@ -376,6 +379,26 @@ fn is_present(rows: TenantRows<'_>, record: &Record, has_blanks: bool) -> bool {
     has_blanks
         && stored.text.len() == turn.text.len()
         && bytes.all(|(in_file, here)| in_file == here || in_file == b' ')
+}
+
+/// The file may be older than a deletion here. A copy under new IDs would show the words that the original hides since.
+fn blank_as_here(rows: TenantRows<'_>, record: &mut Record) {
+    match record {
+        Record::Turn(turn, _) => {
+            let mut blanked = turn.clone();
+            if blank_for_export(rows, &mut blanked) && blanked.text != turn.text {
+                *turn = blanked;
+            }
+        }
+        Record::Memory(record) => {
+            for (number, evidence) in std::mem::take(&mut record.evidence) {
+                record
+                    .evidence
+                    .push((number, waggle_recall::turns::blank_quote(rows, evidence)));
+            }
+        }
+        _ => {}
+    }
 }
 
 /// Other products date their edits and do not number them. An edit that is later than the stored text gets the next version.
