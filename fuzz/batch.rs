@@ -8,7 +8,7 @@ mod generate;
 use waggle_domain::base::time::Millis;
 use waggle_domain::federation::{Action, Share, Sharing, Sites};
 use waggle_domain::query::federation::admission::check;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{Command, TenantCommand};
 use waggle_domain::state::tables::model::Model;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_federation::frame;
@@ -23,7 +23,7 @@ libfuzzer_sys::fuzz_target!(|input: (u64, [(u16, u8); 2], &[u8])| {
 
     // Random bytes rarely form a record, so a generated one is corrupted and added.
     let mut entry = generate::Draw::new(seed).entry_with(generate::commands::COMMANDS - 1);
-    let Command::Federate(command) = &mut entry.command else {
+    let Command::Tenant(TenantCommand::Federate(command)) = &mut entry.command else {
         panic!("the last command is a merge")
     };
     let Action::Merge(generated) = &mut command.action else {

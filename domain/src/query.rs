@@ -6,6 +6,7 @@ mod authorship;
 pub mod erased;
 pub mod erasure;
 pub mod export;
+pub mod fate;
 pub mod federation;
 mod handles;
 mod hidden;

@@ -18,7 +18,7 @@ use waggle_domain::query::erasure::expiry::{self, Plan};
 use waggle_domain::query::erasure::select::Cursor;
 use waggle_domain::query::invariant;
 use waggle_domain::state::command::{
-    Command, Entry, NewEvidence, NewMemory, NewSpan, NewTurn, NoteUse, Remember, StoreLink,
+    Command, Entry, NewEvidence, NewMemory, NewSpan, NewTurn, NoteUse, Remember, ShardCommand, StoreLink, TenantCommand,
 };
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::model::Model;
@@ -50,7 +50,7 @@ impl Shard {
             now: Millis(20_000 * Millis::DAY),
             author: Principal("key:a".to_owned()),
         };
-        shard.run(Command::ActivateFormat(FormatVersion::SECOND));
+        shard.run(ShardCommand::ActivateFormat(FormatVersion::SECOND).into());
         shard
     }
 
@@ -71,7 +71,7 @@ impl Shard {
 
     fn step(&mut self, step: Step) -> Outcome {
         let tenant = self.tenant.clone();
-        self.run(Command::Erasure(Box::new(Erasure { tenant, step })))
+        self.run(TenantCommand::Erasure(Box::new(Erasure { tenant, step })).into())
     }
 
     fn rows(&self) -> TenantRows<'_> {
@@ -115,26 +115,29 @@ impl Shard {
             vector: VectorDraft::None,
             similar: None,
         };
-        let outcome = self.run(Command::Remember(Box::new(Remember {
-            tenant: self.tenant.clone(),
-            scope: Scope {
-                project: "p".to_owned(),
-                agent_id: String::new(),
-                session_id: session.to_owned(),
-            },
-            namespace: "p".to_owned(),
-            origin: Origin::Observe,
-            pair: PairId::from_bytes([number; 16]),
-            turns: vec![NewTurn {
-                id: turn(number),
-                role: Role::User,
-                text: text.to_owned(),
-                observed_at: self.now,
-                vector: VectorDraft::None,
-            }],
-            memories: vec![new],
-            links: Vec::new(),
-        })));
+        let outcome = self.run(
+            TenantCommand::Remember(Box::new(Remember {
+                tenant: self.tenant.clone(),
+                scope: Scope {
+                    project: "p".to_owned(),
+                    agent_id: String::new(),
+                    session_id: session.to_owned(),
+                },
+                namespace: "p".to_owned(),
+                origin: Origin::Observe,
+                pair: PairId::from_bytes([number; 16]),
+                turns: vec![NewTurn {
+                    id: turn(number),
+                    role: Role::User,
+                    text: text.to_owned(),
+                    observed_at: self.now,
+                    vector: VectorDraft::None,
+                }],
+                memories: vec![new],
+                links: Vec::new(),
+            }))
+            .into(),
+        );
         assert!(matches!(outcome, Outcome::Remembered(_)), "{outcome:?}");
     }
 
@@ -143,27 +146,33 @@ impl Shard {
         let text = self.rows().turn(turn(number)).expect("a stored turn").text;
         let (tenant, frame) = (self.tenant.clone(), vec![number]);
         let change = TurnChange::Compress(vec![(turn(number), Some(Body { frame, text }))]);
-        self.run(Command::ChangeTurns(Box::new(ChangeTurns { tenant, change })));
+        self.run(TenantCommand::ChangeTurns(Box::new(ChangeTurns { tenant, change })).into());
     }
 
     fn link(&mut self, source: u8, relationship: Relationship, target: u8) {
-        let outcome = self.run(Command::StoreLink(StoreLink {
-            tenant: self.tenant.clone(),
-            id: LinkId::from_bytes([source * 16 + target; 16]),
-            source: memory(source),
-            target: memory(target),
-            relationship,
-            weight_thousandths: 1_000,
-        }));
+        let outcome = self.run(
+            TenantCommand::StoreLink(StoreLink {
+                tenant: self.tenant.clone(),
+                id: LinkId::from_bytes([source * 16 + target; 16]),
+                source: memory(source),
+                target: memory(target),
+                relationship,
+                weight_thousandths: 1_000,
+            })
+            .into(),
+        );
         assert!(matches!(outcome, Outcome::LinkStored { .. }), "{outcome:?}");
     }
 
     fn note_use(&mut self, number: u8) {
-        self.run(Command::NoteUse(NoteUse {
-            tenant: self.tenant.clone(),
-            day: self.now.day(),
-            memories: vec![memory(number)],
-        }));
+        self.run(
+            TenantCommand::NoteUse(NoteUse {
+                tenant: self.tenant.clone(),
+                day: self.now.day(),
+                memories: vec![memory(number)],
+            })
+            .into(),
+        );
     }
 
     fn configure(&mut self, days: u32) {
@@ -286,7 +295,7 @@ fn a_memory_that_only_quotes_the_selection_stays_without_that_evidence() {
         },
     ] {
         let mut shard = Shard::new();
-        shard.run(Command::ActivateFormat(FormatVersion::SERVED_MIN));
+        shard.run(ShardCommand::ActivateFormat(FormatVersion::SERVED_MIN).into());
         shard.say(1, "first", "apple", "apple");
         shard.author = author.clone();
         shard.say(2, "second", "apple", "apple, password hunter2");

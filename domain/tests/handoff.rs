@@ -8,7 +8,9 @@ use waggle_domain::base::time::{Millis, Stamp};
 use waggle_domain::graph::memory::VectorDraft;
 use waggle_domain::query::invariant;
 use waggle_domain::state::clear::{Clear, ClearTarget};
-use waggle_domain::state::command::{Command, Entry, NewEvidence, NewMemory, NewSpan, NewTurn, Remember};
+use waggle_domain::state::command::{
+    Command, Entry, NewEvidence, NewMemory, NewSpan, NewTurn, Remember, TenantCommand,
+};
 use waggle_domain::state::handoff::{Named, NewMessage, RememberMessages, StoreMessages, content_of, identity_of};
 use waggle_domain::state::outcome::{Outcome, Rejection};
 use waggle_domain::state::tables::model::Model;
@@ -47,12 +49,12 @@ fn message(number: u8, name: &str, role: Role, text: &str) -> NewMessage {
 }
 
 fn store(session: &str, messages: Vec<NewMessage>) -> Command {
-    Command::StoreMessages(Box::new(StoreMessages {
+    Command::Tenant(TenantCommand::StoreMessages(Box::new(StoreMessages {
         tenant: tenant(),
         scope: scope(session),
         namespace: "p".to_owned(),
         messages,
-    }))
+    })))
 }
 
 /// A memory for each (turn position, span, content).
@@ -97,7 +99,7 @@ fn extract(session: &str, turns: &[u8], memories: &[(u32, (u32, u32), &str)]) ->
                 similar: None,
             }
         });
-    Command::RememberMessages(Box::new(RememberMessages {
+    Command::Tenant(TenantCommand::RememberMessages(Box::new(RememberMessages {
         turns: turns.iter().copied().map(turn_id).collect(),
         remember: Remember {
             tenant: tenant(),
@@ -109,7 +111,7 @@ fn extract(session: &str, turns: &[u8], memories: &[(u32, (u32, u32), &str)]) ->
             memories: memories.collect(),
             links: Vec::new(),
         },
-    }))
+    })))
 }
 
 #[derive(Default)]
@@ -300,7 +302,7 @@ fn what_was_cleared_does_not_come_back_with_its_transcript() {
         from: None,
         rows_max: Clear::ROWS_MAX,
     };
-    assert!(matches!(shard.run(Command::Clear(clear)), Outcome::Cleared(done) if done.turns == 2));
+    assert!(matches!(shard.run(TenantCommand::Clear(clear).into()), Outcome::Cleared(done) if done.turns == 2));
 
     // The agent that still has it all hands it over again, with what was said since.
     let mut transcript = said();

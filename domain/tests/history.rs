@@ -11,7 +11,7 @@ use waggle_domain::query::invariant;
 use waggle_domain::state::clear::{Clear, ClearTarget, Cleared};
 use waggle_domain::state::command::{
     Canonicalize, Command, Entry, NewEvidence, NewMemory, NewSpan, NewTurn, Remember, ResolveConflict, StoreLink,
-    UpdateLink, UpdateMemory,
+    TenantCommand, UpdateLink, UpdateMemory,
 };
 use waggle_domain::state::outcome::{Canonicalized, Outcome, Rejection};
 use waggle_domain::state::tables::model::Model;
@@ -105,20 +105,23 @@ impl Shard {
             vector: VectorDraft::None,
             similar: None,
         };
-        let outcome = self.run(Command::Remember(Box::new(Remember {
-            tenant: tenant(),
-            scope: Scope {
-                project: project.to_owned(),
-                agent_id: "coder".to_owned(),
-                session_id: session.to_owned(),
-            },
-            namespace: "default".to_owned(),
-            origin: Origin::Observe,
-            pair: PairId::from_bytes([id; 16]),
-            turns: if said { vec![turn] } else { Vec::new() },
-            memories: vec![memory],
-            links: Vec::new(),
-        })));
+        let outcome = self.run(
+            TenantCommand::Remember(Box::new(Remember {
+                tenant: tenant(),
+                scope: Scope {
+                    project: project.to_owned(),
+                    agent_id: "coder".to_owned(),
+                    session_id: session.to_owned(),
+                },
+                namespace: "default".to_owned(),
+                origin: Origin::Observe,
+                pair: PairId::from_bytes([id; 16]),
+                turns: if said { vec![turn] } else { Vec::new() },
+                memories: vec![memory],
+                links: Vec::new(),
+            }))
+            .into(),
+        );
         match outcome {
             Outcome::Remembered(remembered) => remembered.memories[0].id,
             other => panic!("{other:?}"),
@@ -126,14 +129,17 @@ impl Shard {
     }
 
     fn link(&mut self, number: u8, source: MemoryId, relationship: Relationship, target: MemoryId) -> Outcome {
-        self.run(Command::StoreLink(StoreLink {
-            tenant: tenant(),
-            id: LinkId::from_bytes([number; 16]),
-            source,
-            target,
-            relationship,
-            weight_thousandths: 1_000,
-        }))
+        self.run(
+            TenantCommand::StoreLink(StoreLink {
+                tenant: tenant(),
+                id: LinkId::from_bytes([number; 16]),
+                source,
+                target,
+                relationship,
+                weight_thousandths: 1_000,
+            })
+            .into(),
+        )
     }
 
     fn merge(&mut self, memories: &[MemoryId], canonical: MemoryId) -> Result<Canonicalized, Rejection> {
@@ -142,7 +148,7 @@ impl Shard {
             memories: memories.to_vec(),
             canonical,
         };
-        match self.run(Command::Canonicalize(command)) {
+        match self.run(TenantCommand::Canonicalize(command).into()) {
             Outcome::Canonicalized(done) => Ok(*done),
             Outcome::Rejected(rejection) => Err(rejection),
             other => panic!("{other:?}"),
@@ -150,11 +156,14 @@ impl Shard {
     }
 
     fn delete(&mut self, id: MemoryId) -> Outcome {
-        self.run(Command::DeleteMemory {
-            tenant: tenant(),
-            id,
-            expected_version: None,
-        })
+        self.run(
+            TenantCommand::DeleteMemory {
+                tenant: tenant(),
+                id,
+                expected_version: None,
+            }
+            .into(),
+        )
     }
 
     fn resolve(&mut self, link: LinkId, winner: MemoryId) {
@@ -165,7 +174,7 @@ impl Shard {
             note: String::new(),
             valid_to: None,
         };
-        let outcome = self.run(Command::ResolveConflict(command));
+        let outcome = self.run(TenantCommand::ResolveConflict(command).into());
         assert!(matches!(outcome, Outcome::ConflictResolved { .. }), "{outcome:?}");
     }
 
@@ -184,7 +193,7 @@ impl Shard {
                 from,
                 rows_max,
             };
-            match self.run(Command::Clear(command)) {
+            match self.run(TenantCommand::Clear(command).into()) {
                 Outcome::Cleared(step) => steps.push(*step),
                 other => panic!("{other:?}"),
             }
@@ -345,22 +354,25 @@ fn the_reason_of_an_open_conflict_follows_an_update_of_one_side() {
         author: "key:a",
         observed_at: Millis(T0),
     });
-    shard.run(Command::UpdateMemory(Box::new(UpdateMemory {
-        tenant: tenant(),
-        id: b,
-        expected_version: None,
-        based_on_version: 1,
-        label: None,
-        content: Some(content.to_owned()),
-        tags: None,
-        valid_from: None,
-        valid_to: None,
-        metadata: None,
-        statement: Some(statement),
-        rules_version: RULES_VERSION,
-        note: String::new(),
-        vector: None,
-    })));
+    shard.run(
+        TenantCommand::UpdateMemory(Box::new(UpdateMemory {
+            tenant: tenant(),
+            id: b,
+            expected_version: None,
+            based_on_version: 1,
+            label: None,
+            content: Some(content.to_owned()),
+            tags: None,
+            valid_from: None,
+            valid_to: None,
+            metadata: None,
+            statement: Some(statement),
+            rules_version: RULES_VERSION,
+            note: String::new(),
+            vector: None,
+        }))
+        .into(),
+    );
     shard.rows(|rows| {
         let links = rows.links_at(a, 10);
         let link = links.iter().find(|link| link.is_open_conflict()).expect("still open");
@@ -470,19 +482,25 @@ fn a_change_that_names_an_old_version_changes_nothing() {
     let link = LinkId::from_bytes([60; 16]);
     shard.link(60, a, Relationship::RelatesTo, b);
     let weigh = |shard: &mut Shard, weight_thousandths, expected_version| {
-        shard.run(Command::UpdateLink(UpdateLink {
-            tenant: tenant(),
-            id: link,
-            expected_version,
-            weight_thousandths,
-        }))
+        shard.run(
+            TenantCommand::UpdateLink(UpdateLink {
+                tenant: tenant(),
+                id: link,
+                expected_version,
+                weight_thousandths,
+            })
+            .into(),
+        )
     };
     let cut = |shard: &mut Shard, expected_version| {
-        shard.run(Command::DeleteLink {
-            tenant: tenant(),
-            id: link,
-            expected_version,
-        })
+        shard.run(
+            TenantCommand::DeleteLink {
+                tenant: tenant(),
+                id: link,
+                expected_version,
+            }
+            .into(),
+        )
     };
     let conflict = |current| Outcome::Rejected(Rejection::VersionConflict { current });
     assert_eq!(weigh(&mut shard, 400, Some(2)), conflict(1));
@@ -513,11 +531,14 @@ fn a_change_that_names_an_old_version_changes_nothing() {
     ));
 
     let erase = |shard: &mut Shard, expected_version| {
-        shard.run(Command::DeleteMemory {
-            tenant: tenant(),
-            id: a,
-            expected_version,
-        })
+        shard.run(
+            TenantCommand::DeleteMemory {
+                tenant: tenant(),
+                id: a,
+                expected_version,
+            }
+            .into(),
+        )
     };
     assert_eq!(erase(&mut shard, Some(7)), conflict(1));
     assert!(matches!(

@@ -70,7 +70,7 @@ pub fn unused_id(rows: TenantRows<'_>, stable: MemoryId, fresh: MemoryId) -> Opt
         if rows.has_flag(RemovalFlag::erased(last)) || rows.has_flag(RemovalFlag::Deleted(last)) {
             return None;
         }
-        if rows.resolved(id).is_none() && rows.tombstone(last).is_none() {
+        if !rows.fate(id).was_stored() {
             return Some(id);
         }
     }

@@ -11,7 +11,8 @@ use waggle_domain::graph::memory::{Usage, VectorDraft};
 use waggle_domain::graph::record::{MemoryRecord, Record, Redirect};
 use waggle_domain::query::invariant;
 use waggle_domain::state::command::{
-    Canonicalize, Command, Entry, NewEvidence, NewMemory, Remember, ResolveConflict, SplitAlias,
+    Canonicalize, Command, Entry, NewEvidence, NewMemory, Remember, ResolveConflict, ShardCommand, SplitAlias,
+    TenantCommand,
 };
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::model::Model;
@@ -134,7 +135,7 @@ impl Shard {
             memories: vec![memory],
             links: Vec::new(),
         };
-        match self.run(Command::Remember(Box::new(command))) {
+        match self.run(TenantCommand::Remember(Box::new(command)).into()) {
             Outcome::Remembered(remembered) => remembered.memories[0].id,
             other => panic!("{other:?}"),
         }
@@ -318,7 +319,7 @@ fn a_wrong_closing_is_found_and_stays_undone() {
         note: String::new(),
         valid_to: None,
     };
-    shard.run(Command::ResolveConflict(command));
+    shard.run(TenantCommand::ResolveConflict(command).into());
     let later = shard.store("We use MongoDB for sessions");
     shard.store(denial);
     assert!(!shard.is_closed(id) && !shard.is_closed(later));
@@ -336,10 +337,8 @@ fn a_wrong_merge_is_found_and_split_with_its_evidence() {
         let again = stored_again.then(|| shard.store(lost));
         let new_id = MemoryId::from_bytes(shard.next_id());
         let command = SplitAlias::plan(shard.rows(), id, lost, new_id).expect("an alias");
-        shard.run(Command::ActivateFormat(
-            waggle_domain::base::format::FormatVersion::SECOND,
-        ));
-        shard.run(Command::SplitAlias(Box::new(command)));
+        shard.run(ShardCommand::ActivateFormat(waggle_domain::base::format::FormatVersion::SECOND).into());
+        shard.run(TenantCommand::SplitAlias(Box::new(command)).into());
         assert!(shard.findings().is_empty());
         assert_eq!(shard.rows().evidence(id, 10).len(), 1);
         assert_eq!(shard.store(lost), again.unwrap_or(new_id));
@@ -354,7 +353,7 @@ fn a_manual_merge_is_not_reported() {
         canonical: shard.store_legacy("Builds are slow"),
         memories: vec![shard.store_legacy("The pipeline takes forever")],
     };
-    shard.run(Command::Canonicalize(command));
+    shard.run(TenantCommand::Canonicalize(command).into());
     assert!(shard.findings().is_empty());
 }
 
@@ -364,9 +363,7 @@ const SWITCHED: &str = "We switched from Redis to Memcached for sessions";
 impl Shard {
     fn of_format(format: u32) -> Self {
         let mut shard = Self::new();
-        shard.run(Command::ActivateFormat(waggle_domain::base::format::FormatVersion(
-            format,
-        )));
+        shard.run(ShardCommand::ActivateFormat(waggle_domain::base::format::FormatVersion(format)).into());
         shard
     }
 

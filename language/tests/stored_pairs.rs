@@ -9,7 +9,9 @@ use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::{Millis, Stamp};
 use waggle_domain::graph::memory::{Memory, State, VectorDraft};
 use waggle_domain::query::invariant;
-use waggle_domain::state::command::{Command, Entry, NewEvidence, NewMemory, Remember, ResolveConflict};
+use waggle_domain::state::command::{
+    Command, Entry, NewEvidence, NewMemory, Remember, ResolveConflict, ShardCommand, TenantCommand,
+};
 use waggle_domain::state::outcome::{Outcome, Remembered};
 use waggle_domain::state::tables::model::Model;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -108,7 +110,7 @@ impl Shard {
             memories: vec![memory],
             links: Vec::new(),
         };
-        match self.run(author, Command::Remember(Box::new(command))) {
+        match self.run(author, TenantCommand::Remember(Box::new(command)).into()) {
             Outcome::Remembered(remembered) => *remembered,
             other => panic!("{content}: {other:?}"),
         }
@@ -389,7 +391,7 @@ fn a_resolution_closes_the_loser_and_can_be_reversed() {
             note: String::new(),
             valid_to: None,
         };
-        shard.run("key:a", Command::ResolveConflict(command))
+        shard.run("key:a", TenantCommand::ResolveConflict(command).into())
     };
     resolve(&mut shard, Some(second));
     assert_eq!(shard.memory(first).superseded_by, Some(second));
@@ -456,7 +458,7 @@ fn ending_one_of_several_uses_closes_the_memory_only_in_format_1() {
     assert_eq!(pair(Kind::Decision, both, ended), closed);
     for (content, expected) in [(both, "keep, updates open"), ("We use Redis", closed)] {
         let mut shard = Shard::new();
-        shard.run("system", Command::ActivateFormat(FormatVersion::SECOND));
+        shard.run("system", ShardCommand::ActivateFormat(FormatVersion::SECOND).into());
         let first = shard.store("key:a", "p", "s1", Kind::Decision, content).memories[0].id;
         let second = shard.store("key:a", "p", "s2", Kind::Decision, ended);
         assert_eq!(shard.outcome(first, &second), expected, "{content}");

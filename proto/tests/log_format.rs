@@ -386,7 +386,9 @@ fn a_command_of_a_later_format_is_refused_until_the_shard_activates_it() {
         assert_eq!(apply(&mut shard, &entry).outcome, refused);
         assert_eq!(shard.rows().count(), 1, "only the stamp is written");
         let mut activation = Draw::full(1).entry_with(FORMAT_2);
-        activation.command = waggle_domain::state::command::Command::ActivateFormat(needed);
+        activation.command = waggle_domain::state::command::Command::Shard(
+            waggle_domain::state::command::ShardCommand::ActivateFormat(needed),
+        );
         apply(&mut shard, &activation);
         assert!(!format!("{:?}", apply(&mut shard, &entry).outcome).contains("format_version"));
     }

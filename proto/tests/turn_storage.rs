@@ -12,7 +12,7 @@ use waggle_domain::governance::policy::{Pattern, Policy};
 use waggle_domain::graph::memory::VectorDraft;
 use waggle_domain::graph::transcript::storage::{Body, ChangeTurns, TranscriptRow, TurnChange};
 use waggle_domain::query::invariant;
-use waggle_domain::state::command::{Command, Entry, NewTurn, Remember};
+use waggle_domain::state::command::{Command, Entry, NewTurn, Remember, ShardCommand, TenantCommand};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::Row;
 use waggle_domain::state::tables::model::Model;
@@ -57,7 +57,7 @@ fn change(shard: &mut Model, at: i64, change: TurnChange) {
     run(
         shard,
         at,
-        Command::ChangeTurns(Box::new(ChangeTurns { tenant, change })),
+        TenantCommand::ChangeTurns(Box::new(ChangeTurns { tenant, change })).into(),
     );
 }
 
@@ -85,8 +85,12 @@ fn apply_checks_frames_and_deadlines_and_a_prune_leaves_no_copy() {
         memories: Vec::new(),
         links: Vec::new(),
     };
-    run(&mut shard, 1_000, Command::Remember(Box::new(remember)));
-    run(&mut shard, 1_001, Command::ActivateFormat(FormatVersion::SECOND));
+    run(&mut shard, 1_000, TenantCommand::Remember(Box::new(remember)).into());
+    run(
+        &mut shard,
+        1_001,
+        ShardCommand::ActivateFormat(FormatVersion::SECOND).into(),
+    );
     for frame_of in ["another text", text.as_str()] {
         change(
             &mut shard,
@@ -112,7 +116,7 @@ fn apply_checks_frames_and_deadlines_and_a_prune_leaves_no_copy() {
     ] {
         policy.set(name, Pattern::document(), Some(1));
     }
-    run(&mut shard, 1_003, Command::SetClusterPolicy(policy));
+    run(&mut shard, 1_003, ShardCommand::SetClusterPolicy(policy).into());
     let archived_at = |shard: &Model| TenantRows::new(shard, &tenant()).turn_info(ID).unwrap().archived_at;
     change(&mut shard, 2_000, TurnChange::Archive(vec![ID]));
     assert_eq!(archived_at(&shard), None);

@@ -13,7 +13,7 @@ use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::{Millis, Stamp};
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::graph::memory::VectorDraft;
-use waggle_domain::state::command::{Command, Entry, NewMemory, NewTurn, Remember};
+use waggle_domain::state::command::{Command, Entry, NewMemory, NewTurn, Remember, TenantCommand};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::{Area, Key, ReadTables, Row, ShardKey, Tables};
 use waggle_store::{Database, ShardTransaction, Start, StoreOptions};
@@ -111,7 +111,7 @@ impl Offline {
             stamp: Stamp { wall: at, logical: 0 },
             principal: Principal(author.to_owned()),
             request: None,
-            command: Command::Remember(Box::new(remember)),
+            command: Command::Tenant(TenantCommand::Remember(Box::new(remember))),
         };
         let outcome = apply(tables, &entry).outcome;
         ensure!(matches!(outcome, Outcome::Remembered(_)), "{outcome:?}");

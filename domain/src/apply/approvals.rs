@@ -4,59 +4,57 @@ use std::collections::BTreeSet;
 
 use super::policy::check_count;
 use super::transaction::Transaction;
-use super::{audit, quotas, requests};
+use super::{audit, requests};
 use crate::base::format::FormatVersion;
 use crate::base::id::{Principal, TenantId};
 use crate::base::owner::person_of;
 use crate::base::removal_flag::RemovalFlag;
 use crate::base::scope::{name_key, namespace_of};
 use crate::base::time::{Millis, Stamp};
-use crate::governance::approval::{Approval, Approvals, Decide, HOLD, SECTION, Status};
+use crate::governance::approval::{Approval, Approvals, Decide, HOLD, Status};
 use crate::governance::audit::Activity;
+use crate::governance::projects::PolicyView;
 use crate::graph::episode::is_conversation;
 use crate::query::approvals::quoted_memory;
 use crate::state::clear::ClearTarget;
-use crate::state::command::{Command, Entry};
+use crate::state::command::{Command, Entry, TenantCommand};
 use crate::state::guards;
 use crate::state::outcome::{Effects, Outcome, Rejection};
-use crate::state::tables::overlay::Overlay;
+use crate::state::tables::overlay::{self, Overlay};
 use crate::state::tables::typed::{self, TenantRows};
 use crate::state::tables::{Key, Row, Tables, TenantKey};
 
-/// Executes a command, unless it would change a namespace that holds writes.
-pub(super) fn execute(
-    tables: &mut dyn Tables,
-    stamp: Stamp,
-    entry: &Entry,
-    guard: guards::Approval,
-    effects: &mut Effects,
-) -> Result<Outcome, Rejection> {
-    let Some(tenant) = entry.command.tenant().filter(|_| guard != guards::Approval::Immediate) else {
-        return quotas::execute(tables, stamp, entry, effects);
-    };
-    let view = TenantRows::new(&*tables, tenant).policy_view();
-    if !view.settings.has_section(SECTION) {
-        return quotas::execute(tables, stamp, entry, effects);
-    }
-    // A trial shows which projects it changes, and refuses now what would fail once approved.
-    let mut trial = Overlay::new(&*tables);
-    let mut trial_effects = effects.clone();
-    let outcome = quotas::execute(&mut trial, stamp, entry, &mut trial_effects)?;
-    let projects = changed_projects(&trial, tenant);
-    let writes = trial.into_writes();
+/// Where a write has to wait.
+pub(super) struct Place {
+    /// The name under which the policy holds it.
+    namespace: String,
+    /// All projects that it changes.
+    projects: BTreeSet<String>,
+}
+
+/// `None` if the trial changes no project that holds writes.
+pub(super) fn place_that_holds(view: &PolicyView, before: TenantRows<'_>, trial: &Overlay<'_>) -> Option<Place> {
+    let projects = changed_projects(trial, before.tenant());
     // A reviewer must not read personal memory.
     let mut reviewed = projects.iter().filter(|project| person_of(project).is_none());
-    let held_by = if typed::format(&*tables) >= FormatVersion::TENTH {
-        reviewed.find_map(|project| view.held_as(project))
+    let namespace = if before.format() >= FormatVersion::TENTH {
+        reviewed.find_map(|project| view.held_as(project))?
     } else {
         let mut namespaces = reviewed.map(|project| namespace_of(project));
-        namespaces.find(|namespace| view.settings.number(HOLD, namespace) == Some(1))
+        namespaces.find(|namespace| view.settings.number(HOLD, namespace) == Some(1))?
     };
-    let Some(namespace) = held_by else {
-        quotas::commit(tables, writes);
-        *effects = trial_effects;
-        return Ok(outcome);
-    };
+    Some(Place { namespace, projects })
+}
+
+/// Stores an entry until somebody decides on it, and returns the approval's ID.
+pub(super) fn hold(
+    tables: &mut dyn Tables,
+    tenant: &TenantId,
+    now: Millis,
+    entry: &Entry,
+    guard: guards::Approval,
+    Place { namespace, projects }: Place,
+) -> Result<u64, Rejection> {
     let guards::Approval::Held(operation) = guard else {
         let why = format!(
             "'{namespace}' holds writes for approval, and imports, restores, hand-offs and links to turns cannot be held; store the \
@@ -67,7 +65,7 @@ pub(super) fn execute(
             why,
         });
     };
-    let mut ledger = Ledger::open(TenantRows::new(&*tables, tenant), stamp.wall);
+    let mut ledger = Ledger::open(TenantRows::new(&*tables, tenant), now);
     ledger.replace_beginning(TenantRows::new(&*tables, tenant), entry);
     let id = ledger.request(Approval {
         id: 0,
@@ -77,7 +75,7 @@ pub(super) fn execute(
         namespace,
         projects: projects.into_iter().collect(),
         requester: entry.principal.clone(),
-        created_at: stamp.wall,
+        created_at: now,
         decided_by: String::new(),
         note: String::new(),
         failure: String::new(),
@@ -85,7 +83,7 @@ pub(super) fn execute(
     let held = Row::Held(Box::new(entry.clone()));
     tables.put(Key::Tenant(tenant.clone(), TenantKey::Held(id)), held);
     ledger.save(tables, tenant);
-    Err(Rejection::PendingApproval { id })
+    Ok(id)
 }
 
 fn changed_projects(trial: &Overlay<'_>, tenant: &TenantId) -> BTreeSet<String> {
@@ -131,7 +129,9 @@ pub(super) fn decide(
             let why = "a write cannot be approved by its requester; ask another administrator".to_owned();
             return Err(Rejection::Invalid { field: "id", why });
         }
-        let result = command.approve.then(|| quotas::execute(tables, stamp, &held, effects));
+        let result = command
+            .approve
+            .then(|| super::run(tables, stamp, &held, guards::Approval::Immediate, effects));
         let format = typed::format(&*tables);
         for key in refused_messages(&held.command, format)
             .into_iter()
@@ -203,8 +203,10 @@ pub(super) fn withdraw(tx: &mut Transaction<'_>, is_selected: &dyn Fn(TenantRows
     }
     let is_orphan = |id: u64| {
         rows.held(id).is_some_and(|held| match &held.command {
-            Command::Curate(curate) => curate.turns.iter().any(|turn| rows.turn_without_body(*turn).is_none()),
-            Command::CurateNotes(notes) => notes
+            Command::Tenant(TenantCommand::Curate(curate)) => {
+                curate.turns.iter().any(|turn| rows.turn_without_body(*turn).is_none())
+            }
+            Command::Tenant(TenantCommand::CurateNotes(notes)) => notes
                 .curate
                 .turns
                 .iter()
@@ -243,7 +245,7 @@ pub(super) fn withdraw(tx: &mut Transaction<'_>, is_selected: &dyn Fn(TenantRows
 
 /// Hooks send a held conversation until it is stored. These tombstones end that once it was rejected or erased.
 fn refused_messages(command: &Command, format: FormatVersion) -> Vec<TenantKey> {
-    let Command::StoreMessages(store) = command else {
+    let Command::Tenant(TenantCommand::StoreMessages(store)) = command else {
         return Vec::new();
     };
     let (project, session) = (store.scope.project_key(), &store.scope.session_id);
@@ -278,7 +280,7 @@ impl Ledger {
 
     /// A conversation that has gone on waits under a new ID, so that a reviewer approves only what they have read.
     fn replace_beginning(&mut self, rows: TenantRows<'_>, entry: &Entry) {
-        let Command::StoreMessages(longer) = &entry.command else {
+        let Command::Tenant(TenantCommand::StoreMessages(longer)) = &entry.command else {
             return;
         };
         for (id, held) in rows.held_conversations(&entry.principal, &longer.scope) {
@@ -341,7 +343,7 @@ impl Ledger {
 
     fn save(self, tables: &mut dyn Tables, tenant: &TenantId) {
         let writes = self.into_writes().into_iter();
-        quotas::commit(tables, writes.map(|(key, row)| (Key::Tenant(tenant.clone(), key), row)));
+        overlay::commit(tables, writes.map(|(key, row)| (Key::Tenant(tenant.clone(), key), row)));
     }
 }
 

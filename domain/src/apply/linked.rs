@@ -1,39 +1,18 @@
 //! A write together with what it supersedes and the memories that its turns support: all of it or nothing.
 
 use super::transaction::Transaction;
-use super::{federation, lines, links, quotas, remember, resolve, transcripts};
+use super::{lines, links, remember, resolve, transcripts};
 use crate::base::format::FormatVersion;
 use crate::base::id::{LinkId, MemoryId};
 use crate::base::kind::Relationship;
-use crate::base::time::Stamp;
+
 use crate::graph::attributes::facts::LineFacts;
 use crate::graph::transcript::storage::TurnChange;
-use crate::state::command::{Entry, RememberLinked, ResolveConflict, StoreLink};
-use crate::state::outcome::{Effects, Outcome, Rejection};
-use crate::state::tables::Tables;
-use crate::state::tables::overlay::Overlay;
+use crate::state::command::{RememberLinked, ResolveConflict, StoreLink};
+use crate::state::outcome::{Outcome, Rejection};
 
-/// The links can be checked only once the write is done, so all of it runs on an overlay.
-pub(super) fn apply_linked(
-    tables: &mut dyn Tables,
-    stamp: Stamp,
-    entry: &Entry,
-    command: &RememberLinked,
-    effects: &mut Effects,
-) -> Result<Outcome, Rejection> {
-    let (mut trial, mut trial_effects) = (Overlay::new(&*tables), effects.clone());
-    let tenant = &command.remember.tenant;
-    let mut tx = Transaction::begin(&mut trial, tenant, stamp.wall, &entry.principal, &mut trial_effects);
-    let cause = federation::Cause::of(&entry.command);
-    let outcome = federation::capturing(&mut tx, stamp, cause, &|tx| write(tx, command))?;
-    tx.finish();
-    let writes = trial.into_writes();
-    quotas::commit(tables, writes);
-    *effects = trial_effects;
-    Ok(outcome)
-}
-
-fn write(tx: &mut Transaction<'_>, command: &RememberLinked) -> Result<Outcome, Rejection> {
+/// It may fail after it has written, so the caller runs it on an overlay.
+pub(super) fn apply(tx: &mut Transaction<'_>, command: &RememberLinked) -> Result<Outcome, Rejection> {
     let given = command.remember.memories.first().filter(|_| tx.stores_facts());
     let original = given.and_then(|given| LineFacts::read(&given.tags, &given.label, &given.content).copy_of);
     if let Some(given) = given.filter(|_| tx.format >= FormatVersion::TENTH) {

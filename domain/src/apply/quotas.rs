@@ -1,75 +1,28 @@
-//! Enforces quotas around a command.
-//!
-//! What a command adds is known only once it has run, because a duplicate adds nothing. It therefore runs on an overlay, which
-//! is kept only if no usage grew beyond its limit.
+//! Charges agents for what they store, and checks a command's trial against the quotas.
 
 use std::collections::BTreeSet;
 
 use crate::base::format::FormatVersion;
-use crate::base::id::{Item, TenantId};
+use crate::base::id::{Item, Principal, TenantId};
 use crate::base::scope::namespace_of;
-use crate::base::time::Stamp;
+
 use crate::governance::policy::Policy;
 use crate::governance::quota::{self, Charge, Resource, Subject};
-use crate::state::command::Entry;
-use crate::state::guards::Quota;
-use crate::state::outcome::{Effects, Outcome, Rejection};
+use crate::state::outcome::Rejection;
 use crate::state::tables::overlay::Overlay;
 use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Key, Row, Tables, TenantKey};
 
-pub(super) fn execute(
-    tables: &mut dyn Tables,
-    stamp: Stamp,
-    entry: &Entry,
-    effects: &mut Effects,
-) -> Result<Outcome, Rejection> {
-    let Some(tenant) = entry.command.tenant() else {
-        return super::execute(tables, stamp, entry, effects);
-    };
-    let policy = TenantRows::new(&*tables, tenant).settings().tenant;
-    if !quota::is_set(&policy) || entry.command.guards().quota == Quota::Free {
-        let outcome = super::execute(tables, stamp, entry, effects)?;
-        if quota::counts_agents(&policy) {
-            update_charges(tables, tenant, &effects.changed, &|_| None);
-        }
-        return Ok(outcome);
-    }
-    let before = TenantRows::new(&*tables, tenant);
-    let mut trial = Overlay::new(&*tables);
-    let mut trial_effects = effects.clone();
-    let outcome = super::execute(&mut trial, stamp, entry, &mut trial_effects)?;
-    if quota::counts_agents(&policy) {
-        let agent = entry.principal.0.as_str();
-        let payer = |item: Item| {
-            Charge::for_item(before, item, agent)
-                .is_none()
-                .then(|| agent.to_owned())
-        };
-        update_charges(&mut trial, tenant, &trial_effects.changed, &payer);
-    }
-    check(&policy, before, &trial)?;
+/// Refuses a trial that takes a usage beyond its limit. Usage that is above a lowered limit may stay there or fall.
+pub(super) fn check(policy: &Policy, before: TenantRows<'_>, trial: &Overlay<'_>) -> Result<(), Rejection> {
+    check_subjects(policy, before, trial)?;
     if before.format() >= FormatVersion::TENTH {
-        check_other_names(&policy, before, &trial)?;
+        check_other_names(policy, before, trial)?;
     }
-    let writes = trial.into_writes();
-    commit(tables, writes);
-    *effects = trial_effects;
-    Ok(outcome)
+    Ok(())
 }
 
-/// Writes rows, and deletes those that are `None`.
-pub(super) fn commit(tables: &mut dyn Tables, writes: impl IntoIterator<Item = (Key, Option<Row>)>) {
-    for (key, row) in writes {
-        match row {
-            Some(row) => tables.put(key, row),
-            None => tables.delete(key),
-        }
-    }
-}
-
-/// Usage that is above a lowered limit may stay there or fall.
-fn check(policy: &Policy, before: TenantRows<'_>, trial: &Overlay<'_>) -> Result<(), Rejection> {
+fn check_subjects(policy: &Policy, before: TenantRows<'_>, trial: &Overlay<'_>) -> Result<(), Rejection> {
     let after = TenantRows::new(trial, before.tenant());
     let mut subjects = BTreeSet::from([Subject::Tenant]);
     subjects.extend(trial.written_rows().filter_map(|(key, _)| match key {
@@ -138,14 +91,25 @@ fn check_limit(
     Err(Rejection::QuotaExceeded { why })
 }
 
-/// Brings the charges of these items up to date. An item stays with the agent that was first charged for it; `payer` names
-/// the agent for an item without a charge.
-fn update_charges(tables: &mut dyn Tables, tenant: &TenantId, items: &[Item], payer: &dyn Fn(Item) -> Option<String>) {
+/// Brings the charges of these items up to date. An item stays with the agent that was first charged for it. `payer` has the
+/// agent who pays for the items that are new, and the rows in which those are still missing.
+pub(super) fn charge(
+    tables: &mut dyn Tables,
+    tenant: &TenantId,
+    policy: &Policy,
+    items: &[Item],
+    payer: Option<(&Principal, TenantRows<'_>)>,
+) {
+    if !quota::counts_agents(policy) {
+        return;
+    }
     for item in items.iter().copied().collect::<BTreeSet<Item>>() {
         let rows = TenantRows::new(&*tables, tenant);
         let old = rows.charge(TenantKey::Charge(item));
-        let Some(agent) = old.as_ref().map(|old| old.agent.clone()).or_else(|| payer(item)) else {
-            continue;
+        let agent = match (&old, payer) {
+            (Some(old), _) => old.agent.clone(),
+            (None, Some((payer, before))) if Charge::for_item(before, item, &payer.0).is_none() => payer.0.clone(),
+            (None, _) => continue,
         };
         let new = Charge::for_item(rows, item, &agent);
         if new == old {

@@ -109,7 +109,7 @@ pub(super) fn check_memories(tx: &Transaction<'_>, command: &Remember, texts: &[
 
 fn check_memory(tx: &Transaction<'_>, new: &NewMemory, texts: &[&str]) -> Result<(), Rejection> {
     let rows = tx.rows();
-    if rows.resolved(new.id).is_some() || rows.tombstone(rows.follow(new.id)).is_some() {
+    if rows.fate(new.id).was_stored() {
         return Err(Rejection::AlreadyExists {
             what: "memory",
             id: new.id.to_string(),

@@ -38,7 +38,7 @@ use crate::governance::erasure::Step;
 use crate::governance::erasure::record::{ErasureRecord, SelectorKind};
 use crate::graph::removal::{RemovalCause, RemovalKey};
 use crate::graph::transcript::storage::TurnChange;
-use crate::state::command::Command;
+use crate::state::command::TenantCommand;
 use crate::state::recovery::{RemovalRow, RemovalState};
 use crate::state::tables::{Row, TenantKey};
 
@@ -77,15 +77,16 @@ pub(super) struct Removing {
     pub(super) screens_undo: BTreeSet<SelectorKind>,
 }
 
-pub(super) fn cause_of(command: &Command) -> RemovalCause {
-    match command {
-        Command::Erasure(erasure) if matches!(erasure.step, Step::Prune { .. }) => RemovalCause::Expired,
-        Command::Erasure(_) => RemovalCause::Erased,
-        Command::ChangeTurns(turns) if matches!(turns.change, TurnChange::Prune(_)) => RemovalCause::Expired,
-        Command::Clear(_) | Command::ChangeSections(_) => RemovalCause::Cleared,
-        Command::Recovery(_) => RemovalCause::RolledBack,
+pub(super) fn cause_of(command: &TenantCommand) -> Option<RemovalCause> {
+    Some(match command {
+        TenantCommand::RememberLinked(_) => return None,
+        TenantCommand::Erasure(erasure) if matches!(erasure.step, Step::Prune { .. }) => RemovalCause::Expired,
+        TenantCommand::Erasure(_) => RemovalCause::Erased,
+        TenantCommand::ChangeTurns(turns) if matches!(turns.change, TurnChange::Prune(_)) => RemovalCause::Expired,
+        TenantCommand::Clear(_) | TenantCommand::ChangeSections(_) => RemovalCause::Cleared,
+        TenantCommand::Recovery(_) => RemovalCause::RolledBack,
         _ => RemovalCause::Deleted,
-    }
+    })
 }
 
 impl Transaction<'_> {

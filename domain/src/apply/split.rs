@@ -35,7 +35,7 @@ pub(super) fn apply_split(tx: &mut Transaction<'_>, command: &SplitAlias) -> Res
 
 fn check(tx: &Transaction<'_>, command: &SplitAlias) -> Result<(Memory, Alias), Rejection> {
     let rows = tx.rows();
-    if rows.resolved(command.new_id).is_some() || rows.tombstone(rows.follow(command.new_id)).is_some() {
+    if rows.fate(command.new_id).was_stored() {
         return Err(Rejection::AlreadyExists {
             what: "memory",
             id: command.new_id.to_string(),

@@ -10,7 +10,7 @@ use crate::governance::erasure::Step;
 use crate::governance::erasure::retention::Retention;
 use crate::governance::policy::Policy;
 use crate::graph::transcript::TenantState;
-use crate::state::command::Command;
+use crate::state::command::{Command, ShardCommand, TenantCommand};
 use crate::state::moving::Access;
 use crate::state::outcome::{Effects, Outcome, Rejection};
 use crate::state::recovery::RemovalRow;
@@ -107,9 +107,11 @@ pub(super) fn after_deletion(tables: &dyn ReadTables, command: &Command) -> Opti
         return None;
     }
     match command {
-        Command::Erasure(erasure) if matches!(erasure.step, Step::ConfirmScrub(_)) => None,
+        Command::Tenant(TenantCommand::Erasure(erasure)) if matches!(erasure.step, Step::ConfirmScrub(_)) => None,
         // Their senders retry until they succeed.
-        Command::Audit(_) | Command::InstallPolicy(..) | Command::NoteUse(_) => Some(Outcome::Done),
+        Command::Shard(ShardCommand::Audit(_))
+        | Command::Tenant(TenantCommand::InstallPolicy(..))
+        | Command::Tenant(TenantCommand::NoteUse(_)) => Some(Outcome::Done),
         _ => Some(Outcome::Rejected(not_found(tenant))),
     }
 }

@@ -76,6 +76,18 @@ uuid_id! {
     ErasedId,
 }
 
+impl From<MemoryId> for Item {
+    fn from(id: MemoryId) -> Self {
+        Self::Memory(id)
+    }
+}
+
+impl From<TurnId> for Item {
+    fn from(id: TurnId) -> Self {
+        Self::Turn(id)
+    }
+}
+
 impl From<TurnId> for ErasedId {
     fn from(turn: TurnId) -> Self {
         Self(turn.0)

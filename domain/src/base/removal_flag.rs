@@ -1,4 +1,11 @@
 //! The flags that outlive removed items.
+//!
+//! Ana deletes the note "The stocktake is on Friday", which an import of her folder had stored. Two weeks later, the trash has let the note
+//! go. Her file still has the sentence, and the next import must not store it again. No row has the text any more, so the deletion has
+//! left two flags: `Deleted` for the note's ID, and `StatementDeleted` for the sentence's fingerprint. The import asks
+//! `rows.has_flag(RemovalFlag::Deleted(id))`, and leaves the note out. Restoring the note from the trash would have cleared both.
+//!
+//! To learn only whether an item is live, in the trash, deleted or erased, call `TenantRows::fate`.
 
 use super::id::{ErasedId, MemoryId, MessageId, TurnId};
 use super::statement::Fingerprint;

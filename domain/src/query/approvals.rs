@@ -6,7 +6,7 @@ use crate::base::time::Millis;
 use crate::governance::approval::Approvals;
 use crate::graph::attributes::{extension, facts};
 use crate::graph::transcript::storage::TurnChange;
-use crate::state::command::{Command, Entry, Remember};
+use crate::state::command::{Command, Entry, Remember, TenantCommand};
 use crate::state::curation::NoteChange;
 use crate::state::guards;
 use crate::state::handoff::StoreMessages;
@@ -28,7 +28,9 @@ impl TenantRows<'_> {
             .pending()
             .filter(|approval| approval.requester == *requester && approval.projects.contains(&project));
         own.filter_map(|approval| match self.held(approval.id)?.command {
-            Command::StoreMessages(held) if held.scope.session_id == scope.session_id => Some((approval.id, *held)),
+            Command::Tenant(TenantCommand::StoreMessages(held)) if held.scope.session_id == scope.session_id => {
+                Some((approval.id, *held))
+            }
             _ => None,
         })
         .collect()
@@ -45,15 +47,18 @@ impl TenantRows<'_> {
 
 /// The stored memory whose text a held write may quote.
 pub(crate) fn quoted_memory(command: &Command) -> Option<MemoryId> {
-    match command {
-        Command::UpdateMemory(update) => Some(update.id),
-        Command::SplitAlias(split) => Some(split.id),
+    match command.as_tenant()? {
+        TenantCommand::UpdateMemory(update) => Some(update.id),
+        TenantCommand::SplitAlias(split) => Some(split.id),
         _ => None,
     }
 }
 
 /// What a held write says, as names and values: what an approver reads and what an erasure searches. Empty values are left out.
 pub fn contents(command: &Command) -> Vec<(&'static str, String)> {
+    let Command::Tenant(command) = command else {
+        return Vec::new();
+    };
     let mut all: Vec<(&'static str, String)> = Vec::new();
     let time = |at: Option<Millis>| at.map(|at| at.to_string()).unwrap_or_default();
     let weight = |thousandths: u32| format!("{}.{:03}", thousandths / 1_000, thousandths % 1_000);
@@ -80,14 +85,14 @@ pub fn contents(command: &Command) -> Vec<(&'static str, String)> {
         all.extend(c.links.iter().map(|link| ("link", link.reason.clone())));
     };
     match command {
-        Command::Remember(c) => remember(&mut all, c),
-        Command::RememberLinked(c) => {
+        TenantCommand::Remember(c) => remember(&mut all, c),
+        TenantCommand::RememberLinked(c) => {
             remember(&mut all, &c.remember);
             all.extend(c.supersedes.iter().map(|(id, _)| ("supersedes", id.to_string())));
             all.extend(c.turn_links.iter().map(|link| ("memory", link.memory.to_string())));
         }
-        Command::CurateNotes(c) => {
-            all = contents(&Command::Curate(Box::new(c.curate.clone())));
+        TenantCommand::CurateNotes(c) => {
+            all = contents(&TenantCommand::Curate(Box::new(c.curate.clone())).into());
             for (id, change) in &c.changes {
                 match change {
                     NoteChange::Confirm(evidence) => {
@@ -98,7 +103,7 @@ pub fn contents(command: &Command) -> Vec<(&'static str, String)> {
                 }
             }
         }
-        Command::Curate(c) => {
+        TenantCommand::Curate(c) => {
             remember(&mut all, &c.remember);
             for link in &c.links {
                 let name = if link.relationship.is_conflict() {
@@ -110,7 +115,7 @@ pub fn contents(command: &Command) -> Vec<(&'static str, String)> {
             }
             all.extend(c.retired.iter().map(|id| ("retire", id.to_string())));
         }
-        Command::UpdateMemory(c) => {
+        TenantCommand::UpdateMemory(c) => {
             let cleared = |text: String| if text.is_empty() { "(none)".to_owned() } else { text };
             let reopens = c.valid_to == Some(crate::state::command::UpdateMemory::NO_END);
             all.extend([
@@ -140,40 +145,42 @@ pub fn contents(command: &Command) -> Vec<(&'static str, String)> {
                 all.push(("tag", cleared(String::new())));
             }
         }
-        Command::StoreLink(c) => all.extend([
+        TenantCommand::StoreLink(c) => all.extend([
             ("relationship", c.relationship.word().to_owned()),
             ("source", c.source.to_string()),
             ("target", c.target.to_string()),
             ("weight", weight(c.weight_thousandths)),
         ]),
-        Command::UpdateLink(c) => all.extend([("link", c.id.to_string()), ("weight", weight(c.weight_thousandths))]),
-        Command::ResolveConflict(c) => all.extend([
+        TenantCommand::UpdateLink(c) => {
+            all.extend([("link", c.id.to_string()), ("weight", weight(c.weight_thousandths))])
+        }
+        TenantCommand::ResolveConflict(c) => all.extend([
             ("conflict", c.link.to_string()),
             ("winner", c.winner.map_or("both".to_owned(), |id| id.to_string())),
             ("valid_to", time(c.valid_to)),
             ("note", c.note.clone()),
         ]),
-        Command::Canonicalize(c) => {
+        TenantCommand::Canonicalize(c) => {
             all.push(("keep", c.canonical.to_string()));
             all.extend(c.memories.iter().map(|id| ("merge", id.to_string())));
         }
-        Command::StoreMessages(c) => all.extend(
+        TenantCommand::StoreMessages(c) => all.extend(
             c.messages
                 .iter()
                 .map(|new| (new.turn.role.word(), new.turn.text.clone())),
         ),
-        Command::DeleteMemory { id, .. } => all.push(("memory", id.to_string())),
-        Command::Forget(c) => {
+        TenantCommand::DeleteMemory { id, .. } => all.push(("memory", id.to_string())),
+        TenantCommand::Forget(c) => {
             all.extend(c.memories.iter().map(|id| ("memory", id.to_string())));
             all.extend(c.turns.iter().map(|id| ("turn", id.to_string())));
         }
-        Command::UndoCuration(c) => all.extend(c.memories.iter().map(|id| ("memory", id.to_string()))),
-        Command::ChangeTurns(c) => {
+        TenantCommand::UndoCuration(c) => all.extend(c.memories.iter().map(|id| ("memory", id.to_string()))),
+        TenantCommand::ChangeTurns(c) => {
             if let TurnChange::Delete(ids) = &c.change {
                 all.extend(ids.iter().map(|id| ("turn", id.to_string())));
             }
         }
-        Command::SplitAlias(c) => all.extend([("alias", c.alias.clone()), ("memory", c.id.to_string())]),
+        TenantCommand::SplitAlias(c) => all.extend([("alias", c.alias.clone()), ("memory", c.id.to_string())]),
         _ => {}
     }
     all.retain(|(_, value)| !value.is_empty());

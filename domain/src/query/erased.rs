@@ -64,7 +64,7 @@ impl<'a> Erased<'a> {
     }
 
     fn has_tombstone(self, id: MemoryId) -> bool {
-        self.rows.tombstone(self.rows.follow(id)).is_some()
+        self.rows.fate(id).is_removed()
     }
 }
 

@@ -76,7 +76,7 @@ impl Undelete {
 pub(crate) fn returned(rows: TenantRows<'_>, old: MemoryId) -> Option<Memory> {
     let next = |id: &MemoryId| Some(MemoryId::from_bytes(successor(id.bytes(), b"undelete")));
     let mut ids = std::iter::successors(Some(old), next).take(GENERATIONS_MAX + 1);
-    rows.resolved(ids.find(|id| rows.tombstone(rows.follow(*id)).is_none())?)
+    rows.resolved(ids.find(|id| !rows.fate(*id).is_removed())?)
 }
 
 /// `None` for a memory that is not deleted, that was erased, or that still lives at the peer whose copy was evicted.

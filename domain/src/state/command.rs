@@ -50,6 +50,75 @@ pub struct Request {
 /// What to do. Numbers of the persisted format are in `proto/log`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
+    Cluster(ClusterCommand),
+    Shard(ShardCommand),
+    Tenant(TenantCommand),
+}
+
+/// Changes the meta shard, which knows the cluster's nodes, tenants and credentials.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ClusterCommand {
+    /// The first entry of a cluster.
+    InitCluster(Placement),
+    /// The next placement, if its version is the one after the stored one.
+    ChangePlacement(Placement),
+    /// Lets one more node join.
+    CreateJoinToken(JoinToken),
+    /// A node joins.
+    JoinNode(Box<JoinNode>),
+    /// A tenant.
+    CreateTenant(Tenant),
+    /// An API key.
+    CreateKey(ApiKey),
+    /// End an API key.
+    RevokeKey {
+        /// Which.
+        id: KeyId,
+        /// None for an operator of the whole cluster, else the tenant whose key it must be.
+        of_tenant: Option<TenantId>,
+    },
+    /// Create an API key and shorten the life of the one that it replaces.
+    RotateKey {
+        /// The successor; it has the tenant of the old key.
+        new: ApiKey,
+        /// The key to replace.
+        old: KeyId,
+        /// When the old key expires, unless it does so earlier.
+        old_expires_at: Millis,
+    },
+    /// Replaces the site registry by its next version.
+    SetSites(Sites),
+    /// Replaces a tenant's policy by its next version.
+    SetPolicy(TenantId, Policy),
+    /// Removes a tenant with its keys, and replaces its policy by [`Policy::deleted`]. Needs format 3.
+    DeleteTenant(TenantId),
+    /// Changes a tenant's people. Needs format 4.
+    ChangePeople(Box<ChangePeople>),
+    /// Replaces one record of the authorisation server.
+    ChangeSignIn(Box<ChangeSignIn>),
+}
+
+/// Changes a shard as a whole, or one of its audit chains.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ShardCommand {
+    /// Forget request ids whose time is over.
+    ExpireRequests {
+        /// Those recorded before this moment.
+        before: Millis,
+    },
+    /// One step on an audit chain. Needs format 2.
+    Audit(Box<Audit>),
+    /// One step of a move, in one of its two shards.
+    MoveStep(Box<MoveStep>),
+    /// Raises the format that this shard applies later entries with. Never lowers it.
+    ActivateFormat(FormatVersion),
+    /// Replaces the cluster's policy in any shard by a newer version.
+    SetClusterPolicy(Policy),
+}
+
+/// Changes one tenant's rows in its data shard. Only these commands meet quotas and approvals.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TenantCommand {
     /// Store turns, memories and links in one step.
     Remember(Box<Remember>),
     /// Change one memory.
@@ -84,39 +153,6 @@ pub enum Command {
     RequeueVectors(RequeueVectors),
     /// Take in records of an export.
     ImportRecords(Box<ImportRecords>),
-    /// Forget request ids whose time is over.
-    ExpireRequests {
-        /// Those recorded before this moment.
-        before: Millis,
-    },
-    /// Meta: the first entry of a cluster.
-    InitCluster(Placement),
-    /// Meta: the next placement, if its version is the one after the stored one.
-    ChangePlacement(Placement),
-    /// Meta: lets one more node join.
-    CreateJoinToken(JoinToken),
-    /// Meta: a node joins.
-    JoinNode(Box<JoinNode>),
-    /// Meta: a tenant.
-    CreateTenant(Tenant),
-    /// Meta: an API key.
-    CreateKey(ApiKey),
-    /// Meta: end an API key.
-    RevokeKey {
-        /// Which.
-        id: KeyId,
-        /// None for an operator of the whole cluster, else the tenant whose key it must be.
-        of_tenant: Option<TenantId>,
-    },
-    /// Meta: create an API key and shorten the life of the one that it replaces.
-    RotateKey {
-        /// The successor; it has the tenant of the old key.
-        new: ApiKey,
-        /// The key to replace.
-        old: KeyId,
-        /// When the old key expires, unless it does so earlier.
-        old_expires_at: Millis,
-    },
     /// Store messages of a transcript, each once.
     StoreMessages(Box<StoreMessages>),
     /// Store what was extracted from stored messages, once.
@@ -129,44 +165,26 @@ pub enum Command {
     Erasure(Box<Erasure>),
     /// Approves or rejects a held write. Needs format 2.
     Decide(Decide),
-    /// One step on an audit chain. Needs format 2.
-    Audit(Box<Audit>),
-    /// One step of a move, in one of its two shards.
-    MoveStep(Box<MoveStep>),
     /// Memories were shown to somebody.
     NoteUse(NoteUse),
-    /// Raises the format that this shard applies later entries with. Never lowers it.
-    ActivateFormat(FormatVersion),
     /// Undo a merge. Needs format 2.
     SplitAlias(Box<SplitAlias>),
-    /// Meta: replaces the site registry by its next version.
-    SetSites(Sites),
-    /// Meta: replaces a tenant's policy by its next version.
-    SetPolicy(TenantId, Policy),
     /// Copies a policy into the tenant's data shard, unless a newer one is there.
     InstallPolicy(TenantId, Policy),
     /// Changes a tenant's federation state.
     Federate(Box<Federate>),
-    /// Replaces the cluster's policy in any shard by a newer version.
-    SetClusterPolicy(Policy),
     /// Compresses, links, archives or removes turns.
     ChangeTurns(Box<ChangeTurns>),
     /// A [`Remember`] with its links to stored memories. Needs format 3.
     RememberLinked(Box<RememberLinked>),
-    /// Meta: removes a tenant with its keys, and replaces its policy by [`Policy::deleted`]. Needs format 3.
-    DeleteTenant(TenantId),
     /// What a curator made of stored turns. Needs format 3.
     Curate(Box<Curate>),
     /// One step of taking that back. Needs format 3.
     UndoCuration(Box<UndoCuration>),
     /// What a curator made of stored turns and earlier notes. Needs format 4.
     CurateNotes(Box<CurateNotes>),
-    /// Meta: changes a tenant's people. Needs format 4.
-    ChangePeople(Box<ChangePeople>),
     /// A step of the trash or of a tenant's restore.
     Recovery(Box<Recovery>),
-    /// Meta: replaces one record of the authorisation server.
-    ChangeSignIn(Box<ChangeSignIn>),
     /// A tenant's command, with the leader's decision on whether it can wait for approval. Needs format 4.
     Reviewed(Review, Box<Self>),
     /// Deletes several items as one batch, and hides parts of turns. Needs format 8.
@@ -175,56 +193,81 @@ pub enum Command {
     ChangeSections(Box<super::sections::ChangeSections>),
 }
 
+impl From<ClusterCommand> for Command {
+    fn from(command: ClusterCommand) -> Self {
+        Self::Cluster(command)
+    }
+}
+
+impl From<ShardCommand> for Command {
+    fn from(command: ShardCommand) -> Self {
+        Self::Shard(command)
+    }
+}
+
+impl From<TenantCommand> for Command {
+    fn from(command: TenantCommand) -> Self {
+        Self::Tenant(command)
+    }
+}
+
 impl Command {
-    /// The tenant whose rows it touches; None for commands of the meta shard and of a shard as a whole.
+    /// The tenant whose rows it touches. A tenant's audit chain counts, because it moves with the tenant.
     pub fn tenant(&self) -> Option<&TenantId> {
         match self {
-            Self::Remember(c) => Some(&c.tenant),
-            Self::RememberLinked(c) => Some(&c.remember.tenant),
-            Self::Curate(c) => Some(&c.remember.tenant),
-            Self::CurateNotes(c) => Some(&c.curate.remember.tenant),
-            Self::UndoCuration(c) => Some(&c.tenant),
-            Self::UpdateMemory(c) => Some(&c.tenant),
-            Self::DeleteMemory { tenant, .. } | Self::DeleteLink { tenant, .. } => Some(tenant),
-            Self::StoreLink(c) => Some(&c.tenant),
-            Self::UpdateLink(c) => Some(&c.tenant),
-            Self::ResolveConflict(c) => Some(&c.tenant),
-            Self::AttachVectors(c) => Some(&c.tenant),
-            Self::RequeueVectors(c) => Some(&c.tenant),
-            Self::ImportRecords(c) => Some(&c.tenant),
-            Self::StoreMessages(c) => Some(&c.tenant),
-            Self::RememberMessages(c) => Some(&c.remember.tenant),
-            Self::Canonicalize(c) => Some(&c.tenant),
-            Self::InstallPolicy(tenant, _) => Some(tenant),
-            Self::Federate(c) => Some(&c.tenant),
-            Self::ChangeTurns(c) => Some(&c.tenant),
-            Self::Clear(c) => Some(&c.tenant),
-            Self::Erasure(c) => Some(&c.tenant),
-            Self::Decide(c) => Some(&c.tenant),
-            Self::Audit(c) => (c.chain == Chain::Data).then_some(&c.tenant),
-            Self::NoteUse(c) => Some(&c.tenant),
-            Self::SplitAlias(c) => Some(&c.tenant),
+            Self::Tenant(command) => Some(command.tenant()),
+            Self::Shard(ShardCommand::Audit(audit)) if audit.chain == Chain::Data => Some(&audit.tenant),
+            Self::Cluster(_) | Self::Shard(_) => None,
+        }
+    }
+
+    pub const fn as_tenant(&self) -> Option<&TenantCommand> {
+        match self {
+            Self::Tenant(command) => Some(command),
+            Self::Cluster(_) | Self::Shard(_) => None,
+        }
+    }
+
+    /// Where a write that can be held stores its turns.
+    pub fn scope(&self) -> Option<&Scope> {
+        match self.as_tenant()? {
+            TenantCommand::StoreMessages(store) => Some(&store.scope),
+            other => Some(&other.as_remember()?.scope),
+        }
+    }
+}
+
+impl TenantCommand {
+    pub fn tenant(&self) -> &TenantId {
+        match self {
+            Self::Remember(c) => &c.tenant,
+            Self::RememberLinked(c) => &c.remember.tenant,
+            Self::Curate(c) => &c.remember.tenant,
+            Self::CurateNotes(c) => &c.curate.remember.tenant,
+            Self::UndoCuration(c) => &c.tenant,
+            Self::UpdateMemory(c) => &c.tenant,
+            Self::DeleteMemory { tenant, .. } | Self::DeleteLink { tenant, .. } => tenant,
+            Self::StoreLink(c) => &c.tenant,
+            Self::UpdateLink(c) => &c.tenant,
+            Self::ResolveConflict(c) => &c.tenant,
+            Self::AttachVectors(c) => &c.tenant,
+            Self::RequeueVectors(c) => &c.tenant,
+            Self::ImportRecords(c) => &c.tenant,
+            Self::StoreMessages(c) => &c.tenant,
+            Self::RememberMessages(c) => &c.remember.tenant,
+            Self::Canonicalize(c) => &c.tenant,
+            Self::InstallPolicy(tenant, _) => tenant,
+            Self::Federate(c) => &c.tenant,
+            Self::ChangeTurns(c) => &c.tenant,
+            Self::Clear(c) => &c.tenant,
+            Self::Erasure(c) => &c.tenant,
+            Self::Decide(c) => &c.tenant,
+            Self::NoteUse(c) => &c.tenant,
+            Self::SplitAlias(c) => &c.tenant,
             Self::Reviewed(_, command) => command.tenant(),
-            Self::Recovery(c) => Some(&c.tenant),
-            Self::Forget(c) => Some(&c.tenant),
-            Self::ChangeSections(c) => Some(&c.remember.tenant),
-            Self::ChangePeople(_)
-            | Self::ChangeSignIn(_)
-            | Self::ExpireRequests { .. }
-            | Self::InitCluster(_)
-            | Self::ChangePlacement(_)
-            | Self::CreateJoinToken(_)
-            | Self::JoinNode(_)
-            | Self::CreateTenant(_)
-            | Self::CreateKey(_)
-            | Self::RevokeKey { .. }
-            | Self::RotateKey { .. }
-            | Self::ActivateFormat(_)
-            | Self::SetSites(_)
-            | Self::SetPolicy(..)
-            | Self::SetClusterPolicy(_)
-            | Self::DeleteTenant(_)
-            | Self::MoveStep(_) => None,
+            Self::Recovery(c) => &c.tenant,
+            Self::Forget(c) => &c.tenant,
+            Self::ChangeSections(c) => &c.remember.tenant,
         }
     }
 
@@ -234,14 +277,6 @@ impl Command {
             Self::Remember(remember) => Some(remember),
             Self::RememberLinked(linked) => Some(&linked.remember),
             other => Some(&other.as_curate()?.remember),
-        }
-    }
-
-    /// Where a write that can be held stores its turns.
-    pub fn scope(&self) -> Option<&Scope> {
-        match self {
-            Self::StoreMessages(store) => Some(&store.scope),
-            other => Some(&other.as_remember()?.scope),
         }
     }
 

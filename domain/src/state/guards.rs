@@ -1,4 +1,4 @@
-//! How each command is permitted, redacted, held, counted and audited. The table has no default: a new command does not compile
+//! How each command is permitted, redacted, held, counted and audited. The table has no default: a tenant's new command does not compile
 //! until it has a row. The shard leader enforces the first two columns and the size cap; apply enforces the others.
 
 use crate::base::id::{LinkId, MemoryId, TurnId};
@@ -6,7 +6,7 @@ use crate::cluster::people::PeopleChange;
 use crate::governance::approval::Review;
 use crate::graph::transcript::storage::TurnChange;
 use crate::state::clear::ClearTarget;
-use crate::state::command::{Command, Remember};
+use crate::state::command::{ClusterCommand, Command, Remember, ShardCommand, TenantCommand};
 use crate::state::recovery::RecoveryStep;
 
 /// One row of the table.
@@ -79,6 +79,27 @@ pub enum Audit {
 }
 
 impl Command {
+    /// Only a tenant's command brings a user's text, so the others differ in nothing but their audit.
+    pub fn guards(&self) -> Guards<'_> {
+        let is_recorded = match self {
+            Self::Tenant(command) => return command.guards(),
+            Self::Cluster(ClusterCommand::ChangeSignIn(c)) => c.event.is_some(),
+            Self::Cluster(ClusterCommand::ChangePeople(c)) => !matches!(c.change, PeopleChange::NoteUse(_)),
+            Self::Cluster(_) | Self::Shard(ShardCommand::SetClusterPolicy(_)) => true,
+            Self::Shard(_) => false,
+        };
+        Guards {
+            permission: Permission::Unrestricted,
+            redaction: Redaction::NoText,
+            approval: Approval::Immediate,
+            quota: Quota::Free,
+            audit: if is_recorded { Audit::Recorded } else { Audit::Silent },
+            largest_turn: 0,
+        }
+    }
+}
+
+impl TenantCommand {
     /// Its row of the table.
     #[deny(clippy::wildcard_enum_match_arm, reason = "no command is exempt by default")]
     #[rustfmt::skip]
@@ -168,32 +189,10 @@ impl Command {
                 }
                 RecoveryStep::Begin(_) | RecoveryStep::Discard(_) => row(Unrestricted, NoText, Immediate, Free, Silent),
             },
-            Self::ChangeSignIn(c) => row(Unrestricted, NoText, Immediate, Free, if c.event.is_some() { Recorded } else { Silent }),
-            Self::ChangePeople(c) if matches!(c.change, PeopleChange::NoteUse(_)) => {
+            Self::Erasure(_) => row(Unrestricted, NoText, Immediate, Free, Recorded),
+            Self::AttachVectors(_) | Self::RequeueVectors(_) | Self::NoteUse(_) | Self::InstallPolicy(..) => {
                 row(Unrestricted, NoText, Immediate, Free, Silent)
             }
-            Self::Erasure(_)
-            | Self::ChangePeople(_)
-            | Self::InitCluster(_)
-            | Self::ChangePlacement(_)
-            | Self::CreateJoinToken(_)
-            | Self::JoinNode(_)
-            | Self::CreateTenant(_)
-            | Self::DeleteTenant(_)
-            | Self::CreateKey(_)
-            | Self::RevokeKey { .. }
-            | Self::RotateKey { .. }
-            | Self::SetSites(_)
-            | Self::SetPolicy(..)
-            | Self::SetClusterPolicy(_) => row(Unrestricted, NoText, Immediate, Free, Recorded),
-            Self::AttachVectors(_)
-            | Self::RequeueVectors(_)
-            | Self::NoteUse(_)
-            | Self::ExpireRequests { .. }
-            | Self::InstallPolicy(..)
-            | Self::MoveStep(_)
-            | Self::ActivateFormat(_)
-            | Self::Audit(_) => row(Unrestricted, NoText, Immediate, Free, Silent),
         }
     }
 }

@@ -4,13 +4,13 @@ use crate::base::format::FormatVersion;
 use crate::federation::{Action, Sharing};
 use crate::governance::erasure;
 use crate::governance::members::Entries;
-use crate::governance::policy::Pattern;
+use crate::governance::policy::{Pattern, Policy};
 use crate::governance::projects::Projects;
 use crate::graph::attributes::extension;
 use crate::graph::record::Record;
 use crate::graph::removal::RemovalKey;
 use crate::graph::transcript::storage::TurnChange;
-use crate::state::command::{Command, UpdateMemory};
+use crate::state::command::{ClusterCommand, Command, ShardCommand, TenantCommand, UpdateMemory};
 use crate::state::curation::NoteChange;
 use crate::state::forget::WatchChange;
 use crate::state::moving::Step;
@@ -24,13 +24,76 @@ impl Command {
     /// A command that gains a field must return the new format whenever that field is set: an older replica would drop it.
     pub fn min_format(&self) -> FormatVersion {
         match self {
+            Self::Cluster(command) => command.min_format(),
+            Self::Shard(command) => command.min_format(),
+            Self::Tenant(command) => command.min_format(),
+        }
+    }
+}
+
+impl ClusterCommand {
+    fn min_format(&self) -> FormatVersion {
+        match self {
+            Self::SetPolicy(_, policy) if Projects::need_format_9(policy) => FormatVersion::NINTH,
+            Self::SetPolicy(_, policy) if names_members_or_projects(policy) => FormatVersion::EIGHTH,
+            Self::ChangePeople(_) | Self::ChangeSignIn(_) => FormatVersion::FOURTH,
+            Self::DeleteTenant(_) => FormatVersion::THIRD,
+            Self::SetSites(sites) if !sites.removed.is_empty() || !sites.first_key.is_empty() => FormatVersion::THIRD,
+            Self::CreateKey(key) if key.permissions.is_some() => FormatVersion::SECOND,
+            Self::SetSites(_) | Self::SetPolicy(..) | Self::RotateKey { .. } => FormatVersion::SECOND,
+            Self::InitCluster(_)
+            | Self::ChangePlacement(_)
+            | Self::CreateJoinToken(_)
+            | Self::JoinNode(_)
+            | Self::CreateTenant(_)
+            | Self::CreateKey(_)
+            | Self::RevokeKey { .. } => FormatVersion::FIRST,
+        }
+    }
+}
+
+impl ShardCommand {
+    fn min_format(&self) -> FormatVersion {
+        match self {
+            Self::ExpireRequests { .. } => FormatVersion::FIRST,
+            Self::SetClusterPolicy(_) | Self::Audit(_) => FormatVersion::SECOND,
+            Self::ActivateFormat(version) => FormatVersion::SECOND.max(*version),
+            Self::MoveStep(step) => match &step.step {
+                Step::Import(chunk) => {
+                    let formats = chunk.rows.iter().map(|row| of_moved_row(&row.key, row.row.as_ref()));
+                    formats.max().unwrap_or(FormatVersion::FIRST)
+                }
+                _ => FormatVersion::FIRST,
+            },
+        }
+    }
+}
+
+impl TenantCommand {
+    fn min_format(&self) -> FormatVersion {
+        match self {
             _ if is_of_format_10(self) => FormatVersion::TENTH,
             _ if is_of_format_9(self) => FormatVersion::NINTH,
             _ if is_of_format_8(self) => FormatVersion::EIGHTH,
             _ if has_extension(self) => FormatVersion::SIXTH,
             _ if is_of_format_5(self) => FormatVersion::FIFTH,
-            Self::CreateKey(key) if key.permissions.is_some() => FormatVersion::SECOND,
+            Self::Forget(_) | Self::ChangeSections(_) => FormatVersion::EIGHTH,
+            Self::CurateNotes(_) | Self::Reviewed(..) | Self::Recovery(_) => FormatVersion::FOURTH,
+            Self::Federate(command) if has_generations(&command.action) => FormatVersion::FOURTH,
+            Self::Erasure(erasure) if has_target_of_format_4(&erasure.step) => FormatVersion::FOURTH,
+            Self::RememberLinked(_) | Self::Curate(_) | Self::UndoCuration(_) => FormatVersion::THIRD,
             Self::UpdateMemory(update) if update.valid_to == Some(UpdateMemory::NO_END) => FormatVersion::THIRD,
+            Self::InstallPolicy(_, policy) if policy.is_deleted() => FormatVersion::THIRD,
+            Self::ChangeTurns(turns) if matches!(turns.change, TurnChange::ArchiveExpired(_)) => FormatVersion::THIRD,
+            Self::Erasure(erasure) if has_target_of_format_3(&erasure.step) => FormatVersion::THIRD,
+            Self::Federate(command) if is_of_format_3(&command.action) => FormatVersion::THIRD,
+            Self::InstallPolicy(..)
+            | Self::Federate(_)
+            | Self::ChangeTurns(_)
+            | Self::Erasure(_)
+            | Self::Decide(_)
+            | Self::RequeueVectors(_)
+            | Self::SplitAlias(_) => FormatVersion::SECOND,
             Self::Remember(_)
             | Self::UpdateMemory(_)
             | Self::DeleteMemory { .. }
@@ -40,87 +103,59 @@ impl Command {
             | Self::ResolveConflict(_)
             | Self::AttachVectors(_)
             | Self::ImportRecords(_)
-            | Self::ExpireRequests { .. }
-            | Self::InitCluster(_)
-            | Self::ChangePlacement(_)
-            | Self::CreateJoinToken(_)
-            | Self::JoinNode(_)
-            | Self::CreateTenant(_)
-            | Self::CreateKey(_)
-            | Self::RevokeKey { .. }
             | Self::StoreMessages(_)
             | Self::RememberMessages(_)
             | Self::Canonicalize(_)
             | Self::Clear(_)
             | Self::NoteUse(_) => FormatVersion::FIRST,
-            Self::RememberLinked(_) | Self::DeleteTenant(_) | Self::Curate(_) | Self::UndoCuration(_) => {
-                FormatVersion::THIRD
-            }
-            Self::CurateNotes(_) | Self::ChangePeople(_) | Self::Reviewed(..) => FormatVersion::FOURTH,
-            Self::Recovery(_) | Self::ChangeSignIn(_) => FormatVersion::FOURTH,
-            Self::Federate(command) if has_generations(&command.action) => FormatVersion::FOURTH,
-            Self::Erasure(erasure) if has_target_of_format_4(&erasure.step) => FormatVersion::FOURTH,
-            Self::InstallPolicy(_, policy) if policy.is_deleted() => FormatVersion::THIRD,
-            Self::ChangeTurns(turns) if matches!(turns.change, TurnChange::ArchiveExpired(_)) => FormatVersion::THIRD,
-            Self::Erasure(erasure) if has_target_of_format_3(&erasure.step) => FormatVersion::THIRD,
-            Self::SetSites(sites) if !sites.removed.is_empty() || !sites.first_key.is_empty() => FormatVersion::THIRD,
-            Self::Federate(command) if is_of_format_3(&command.action) => FormatVersion::THIRD,
-            Self::SetSites(_) | Self::SetPolicy(..) | Self::InstallPolicy(..) | Self::Federate(_) => {
-                FormatVersion::SECOND
-            }
-            Self::SetClusterPolicy(_) | Self::ChangeTurns(_) => FormatVersion::SECOND,
-            Self::Erasure(_) | Self::Decide(_) => FormatVersion::SECOND,
-            Self::MoveStep(step) => match &step.step {
-                Step::Import(chunk)
-                    if chunk
-                        .rows
-                        .iter()
-                        .any(|row| row.key >= TenantKey::Removal(RemovalKey::State)) =>
-                {
-                    FormatVersion::FOURTH
-                }
-                // Key kinds are declared in the order of their introduction.
-                Step::Import(chunk) if chunk.rows.iter().any(|row| row.key >= TenantKey::Policy) => {
-                    FormatVersion::SECOND
-                }
-                _ => FormatVersion::FIRST,
-            },
-            Self::Forget(_) | Self::ChangeSections(_) => FormatVersion::EIGHTH,
-            Self::RotateKey { .. } => FormatVersion::SECOND,
-            Self::Audit(_) => FormatVersion::SECOND,
-            Self::ActivateFormat(version) => FormatVersion::SECOND.max(*version),
-            Self::RequeueVectors(_) => FormatVersion::SECOND,
-            Self::SplitAlias(_) => FormatVersion::SECOND,
         }
     }
 }
 
+/// The format that a shard needs to take this row from another.
+fn of_moved_row(key: &TenantKey, row: Option<&Row>) -> FormatVersion {
+    use RemovalKey::{
+        ErasedParts, ErasedText, Erasure, FolderCompared, FolderImported, Former, GuardsChanged, Hidden, Moved,
+        OrphanImported, Retired, Watches,
+    };
+    match key {
+        TenantKey::Removal(ErasedText(_)) => FormatVersion::TENTH,
+        _ if matches!(row, Some(Row::Section(section)) if section.needs_format_9()) => FormatVersion::NINTH,
+        TenantKey::Removal(
+            Moved(_) | ErasedParts(_) | FolderImported(..) | GuardsChanged | OrphanImported(_) | FolderCompared(..),
+        ) => FormatVersion::NINTH,
+        TenantKey::Removal(Hidden(_) | Watches(_)) | TenantKey::Section(_) => FormatVersion::EIGHTH,
+        TenantKey::Removal(Erasure(..) | Retired(..) | Former(..)) => FormatVersion::FIFTH,
+        // Key kinds are declared in the order of their introduction.
+        _ if *key >= TenantKey::Removal(RemovalKey::State) => FormatVersion::FOURTH,
+        _ if *key >= TenantKey::Policy => FormatVersion::SECOND,
+        _ => FormatVersion::FIRST,
+    }
+}
+
+fn names_members_or_projects(policy: &Policy) -> bool {
+    Entries::are_in(policy) || Sharing::names_projects(policy)
+}
+
 /// Whether a command brings in a review, the record of an erased text, or the end of a wait for a chat.
-fn is_of_format_10(command: &Command) -> bool {
+fn is_of_format_10(command: &TenantCommand) -> bool {
     match command {
-        Command::Erasure(erasure) => match &erasure.step {
+        TenantCommand::Erasure(erasure) => match &erasure.step {
             erasure::Step::MarkReviewed(_) | erasure::Step::KeepTexts(_) => true,
             erasure::Step::Remove(targets) => targets
                 .iter()
                 .any(|one| matches!(one, erasure::Target::Parts(parts) if parts.text.is_some())),
             _ => false,
         },
-        Command::Federate(federate) => {
+        TenantCommand::Federate(federate) => {
             matches!(&federate.action, Action::MarkParts(all) if all.iter().any(|parts| parts.text.is_some()))
         }
-        Command::Forget(forget) => matches!(forget.watch, Some((_, WatchChange::ChatCame(_)))),
-        Command::Recovery(recovery) => match &recovery.step {
+        TenantCommand::Forget(forget) => matches!(forget.watch, Some((_, WatchChange::ChatCame(_)))),
+        TenantCommand::Recovery(recovery) => match &recovery.step {
             RecoveryStep::Stage(_, all) => all.iter().any(|one| match one {
                 Difference::Section(record) => record.parts.as_ref().is_some_and(|parts| parts.text.is_some()),
                 _ => false,
             }),
-            _ => false,
-        },
-        Command::MoveStep(step) => match &step.step {
-            Step::Import(chunk) => chunk
-                .rows
-                .iter()
-                .any(|row| matches!(row.key, TenantKey::Removal(RemovalKey::ErasedText(_)))),
             _ => false,
         },
         _ => false,
@@ -128,72 +163,47 @@ fn is_of_format_10(command: &Command) -> bool {
 }
 
 /// Whether a command brings in the names and states of projects, the record of a move, or the long digests and marks of sections.
-fn is_of_format_9(command: &Command) -> bool {
+fn is_of_format_9(command: &TenantCommand) -> bool {
     match command {
-        Command::SetPolicy(_, policy) | Command::InstallPolicy(_, policy) => Projects::need_format_9(policy),
-        Command::Federate(federate) => matches!(
+        TenantCommand::InstallPolicy(_, policy) => Projects::need_format_9(policy),
+        TenantCommand::Federate(federate) => matches!(
             federate.action,
             Action::NoteMoves(_) | Action::MarkParts(_) | Action::NoteImports(_)
         ),
-        Command::Forget(forget) => !forget.moves.is_empty(),
-        Command::ChangeSections(change) => change.needs_format_9(),
-        Command::Erasure(erasure) => match &erasure.step {
+        TenantCommand::Forget(forget) => !forget.moves.is_empty(),
+        TenantCommand::ChangeSections(change) => change.needs_format_9(),
+        TenantCommand::Erasure(erasure) => match &erasure.step {
             erasure::Step::Remove(targets) => targets.iter().any(|one| matches!(one, erasure::Target::Parts(_))),
             _ => false,
         },
-        Command::Recovery(recovery) => match &recovery.step {
+        TenantCommand::Recovery(recovery) => match &recovery.step {
             RecoveryStep::Stage(_, all) => all.iter().any(|one| matches!(one, Difference::Section(_))),
             _ => false,
         },
-        Command::Reviewed(_, command) => is_of_format_9(command),
-        Command::MoveStep(step) => match &step.step {
-            Step::Import(chunk) => chunk.rows.iter().any(|row| match (&row.key, &row.row) {
-                (_, Some(Row::Section(section))) => section.needs_format_9(),
-                (TenantKey::Removal(key), _) => matches!(
-                    key,
-                    RemovalKey::Moved(_)
-                        | RemovalKey::ErasedParts(_)
-                        | RemovalKey::FolderImported(..)
-                        | RemovalKey::GuardsChanged
-                        | RemovalKey::OrphanImported(_)
-                        | RemovalKey::FolderCompared(..)
-                ),
-                _ => false,
-            }),
-            _ => false,
-        },
+        TenantCommand::Reviewed(_, command) => is_of_format_9(command),
         _ => false,
     }
 }
 
 /// Whether a command brings in members, hidden spans, sections, or a share rule for a project without a namespace of its own.
-fn is_of_format_8(command: &Command) -> bool {
+fn is_of_format_8(command: &TenantCommand) -> bool {
     match command {
-        Command::SetPolicy(_, policy) | Command::InstallPolicy(_, policy) => {
-            Entries::are_in(policy) || Sharing::names_projects(policy)
-        }
-        Command::Federate(federate) => match &federate.action {
+        TenantCommand::InstallPolicy(_, policy) => names_members_or_projects(policy),
+        TenantCommand::Federate(federate) => match &federate.action {
             Action::NoteRules(Some(rules)) => rules.keys().any(Pattern::is_project_name),
             Action::NotePull(pull) => pull.rules.keys().any(Pattern::is_project_name),
             Action::HideSpans(..) | Action::Erase { .. } | Action::Settle(_) => true,
             _ => false,
         },
-        Command::Reviewed(_, command) => matches!(**command, Command::Forget(_) | Command::ChangeSections(_)),
-        Command::Erasure(erasure) => match &erasure.step {
+        TenantCommand::Reviewed(_, command) => {
+            matches!(**command, TenantCommand::Forget(_) | TenantCommand::ChangeSections(_))
+        }
+        TenantCommand::Erasure(erasure) => match &erasure.step {
             erasure::Step::Remove(targets) => targets.iter().any(|one| matches!(one, erasure::Target::Marks(_))),
             _ => false,
         },
-        Command::Recovery(recovery) => match &recovery.step {
+        TenantCommand::Recovery(recovery) => match &recovery.step {
             RecoveryStep::Stage(_, all) => all.iter().any(|one| matches!(one, Difference::HideSpans(_))),
-            _ => false,
-        },
-        Command::MoveStep(step) => match &step.step {
-            Step::Import(chunk) => chunk.rows.iter().any(|row| {
-                matches!(
-                    row.key,
-                    TenantKey::Removal(RemovalKey::Hidden(_) | RemovalKey::Watches(_)) | TenantKey::Section(_)
-                )
-            }),
             _ => false,
         },
         _ => false,
@@ -201,7 +211,7 @@ fn is_of_format_8(command: &Command) -> bool {
 }
 
 /// Whether a command brings in attributes of format 6. Rows that move between shards have them only once that is active.
-fn has_extension(command: &Command) -> bool {
+fn has_extension(command: &TenantCommand) -> bool {
     let of_record = |record: &Record| match record {
         Record::Memory(record) => {
             extension::is_in(&record.memory.tags) || record.versions.iter().any(|one| extension::is_in(&one.tags))
@@ -214,54 +224,45 @@ fn has_extension(command: &Command) -> bool {
         Difference::Remove(..) | Difference::Hide(_) | Difference::HideSpans(_) | Difference::Section(_) => false,
     };
     match command {
-        Command::Reviewed(_, command) => has_extension(command),
-        Command::UpdateMemory(update) => update.tags.as_deref().is_some_and(extension::is_in),
-        Command::ImportRecords(import) => import.records.iter().any(of_record),
-        Command::Recovery(recovery) => match &recovery.step {
+        TenantCommand::Reviewed(_, command) => has_extension(command),
+        TenantCommand::UpdateMemory(update) => update.tags.as_deref().is_some_and(extension::is_in),
+        TenantCommand::ImportRecords(import) => import.records.iter().any(of_record),
+        TenantCommand::Recovery(recovery) => match &recovery.step {
             RecoveryStep::Stage(_, items) | RecoveryStep::Mask { items, .. } => items.iter().any(of_difference),
             _ => false,
         },
-        Command::Federate(federate) => match &federate.action {
+        TenantCommand::Federate(federate) => match &federate.action {
             Action::Merge(batch) => {
                 let mut heads = batch.records.iter().flat_map(|shipped| &shipped.record.heads);
                 heads.any(|head| head.value.has_extension())
             }
             _ => false,
         },
-        Command::RememberMessages(one) => one.remember.memories.iter().any(|new| extension::is_in(&new.tags)),
+        TenantCommand::RememberMessages(one) => one.remember.memories.iter().any(|new| extension::is_in(&new.tags)),
         other => other
             .as_remember()
             .is_some_and(|one| one.memories.iter().any(|new| extension::is_in(&new.tags))),
     }
 }
 
-fn is_of_format_5(command: &Command) -> bool {
+fn is_of_format_5(command: &TenantCommand) -> bool {
     use erasure::Target::{Contribution, Curation, Record};
     match command {
-        Command::Reviewed(_, command) => is_of_format_5(command),
-        Command::Erasure(erasure) => match &erasure.step {
+        TenantCommand::Reviewed(_, command) => is_of_format_5(command),
+        TenantCommand::Erasure(erasure) => match &erasure.step {
             erasure::Step::Remove(targets) => targets
                 .iter()
                 .any(|target| matches!(target, Contribution(_) | Curation(_) | Record(_))),
             _ => false,
         },
-        Command::CurateNotes(notes) => notes
+        TenantCommand::CurateNotes(notes) => notes
             .changes
             .iter()
             .any(|(_, change)| matches!(change, NoteChange::RetireBy(_))),
-        Command::Federate(federate) => matches!(federate.action, Action::NoteSearch(_) | Action::Hide(_)),
-        Command::Recovery(recovery) => match &recovery.step {
+        TenantCommand::Federate(federate) => matches!(federate.action, Action::NoteSearch(_) | Action::Hide(_)),
+        TenantCommand::Recovery(recovery) => match &recovery.step {
             RecoveryStep::Stage(_, all) => all.iter().any(|one| matches!(one, Difference::Hide(_))),
             step => matches!(step, RecoveryStep::Mask { .. }),
-        },
-        Command::MoveStep(step) => match &step.step {
-            Step::Import(chunk) => chunk.rows.iter().any(|row| {
-                matches!(
-                    row.key,
-                    TenantKey::Removal(RemovalKey::Erasure(..) | RemovalKey::Retired(..) | RemovalKey::Former(..))
-                )
-            }),
-            _ => false,
         },
         _ => false,
     }

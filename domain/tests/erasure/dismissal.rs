@@ -10,7 +10,7 @@ use super::*;
 
 fn with_suggestion(format: FormatVersion) -> Shard {
     let mut shard = Shard::new();
-    shard.run(Command::ActivateFormat(format));
+    shard.run(ShardCommand::ActivateFormat(format).into());
     shard.say(1, "s", "never anchor here", "never anchor here");
     let mut row = shard.rows().memory(memory(1)).expect("a stored memory");
     (row.confidence, row.tags) = (Confidence::Weak, vec![Provenance::Extracted.tag().to_owned()]);
@@ -41,7 +41,7 @@ impl Shard {
             vector: None,
             note: format!("the reason of {author}"),
         };
-        let outcome = self.run(Command::UpdateMemory(Box::new(update)));
+        let outcome = self.run(TenantCommand::UpdateMemory(Box::new(update)).into());
         assert!(matches!(outcome, Outcome::Updated { .. }), "{outcome:?}");
     }
 

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use waggle_domain::graph::record::Record;
 use waggle_domain::query::erased::without_erased;
 use waggle_domain::state::clear::{Clear, ClearTarget};
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{Command, TenantCommand};
 use waggle_domain::state::import::ImportStrategy;
 use waggle_domain::state::import::prepare::Preparation;
 use waggle_domain::state::outcome::Outcome;
@@ -18,12 +18,12 @@ use super::{import, records, rows};
 fn clear(world: &mut World, target: &ClearTarget) {
     let mut from = None;
     loop {
-        let command = Command::Clear(Clear {
+        let command = Command::Tenant(TenantCommand::Clear(Clear {
             tenant: tenant(),
             target: target.clone(),
             from,
             rows_max: Clear::ROWS_MAX,
-        });
+        }));
         let Outcome::Cleared(step) = world.apply(command) else {
             panic!("not cleared")
         };

@@ -10,7 +10,7 @@ use waggle_domain::graph::memory::VectorDraft;
 use waggle_domain::query::invariant;
 use waggle_domain::state::command::{
     Command, Entry, NewEvidence, NewLink, NewMemory, NewSpan, NewTurn, Remember, ResolveConflict, StoreLink,
-    UpdateMemory,
+    TenantCommand, UpdateMemory,
 };
 use waggle_domain::state::handoff::{Named, NewMessage, RememberMessages, StoreMessages, content_of, identity_of};
 use waggle_domain::state::outcome::Outcome;
@@ -177,7 +177,7 @@ impl World {
                 shared_terms: vec!["word".to_owned()],
             })
             .collect();
-        Command::Remember(Box::new(Remember {
+        Command::Tenant(TenantCommand::Remember(Box::new(Remember {
             tenant: tenant(),
             scope: Scope {
                 project: ["Pay", "pay", "Docs", ""][usize::try_from(self.draw.below(4)).expect("small")].to_owned(),
@@ -190,7 +190,7 @@ impl World {
             turns,
             memories,
             links,
-        }))
+        })))
     }
 
     pub(crate) fn step(&mut self) {
@@ -200,19 +200,19 @@ impl World {
                 self.remember(turns)
             }
             4 => self.update(),
-            5 => Command::StoreLink(StoreLink {
+            5 => Command::Tenant(TenantCommand::StoreLink(StoreLink {
                 tenant: tenant(),
                 id: LinkId::from_bytes(self.bytes()),
                 source: self.pick(),
                 target: self.pick(),
                 relationship: Relationship::ALL[usize::try_from(self.draw.below(8)).expect("small")],
                 weight_thousandths: 321,
-            }),
-            6 => Command::DeleteMemory {
+            })),
+            6 => Command::Tenant(TenantCommand::DeleteMemory {
                 tenant: tenant(),
                 id: self.pick(),
                 expected_version: None,
-            },
+            }),
             7 | 8 => self.resolve(),
             9 => self.messages(),
             _ => self.extraction(),
@@ -239,12 +239,12 @@ impl World {
             }
         });
         let messages = messages.collect();
-        Command::StoreMessages(Box::new(StoreMessages {
+        Command::Tenant(TenantCommand::StoreMessages(Box::new(StoreMessages {
             tenant: tenant(),
             scope: handed_over(),
             namespace: "default".to_owned(),
             messages,
-        }))
+        })))
     }
 
     /// What one message says.
@@ -256,16 +256,16 @@ impl World {
             .map(|turn| turn.id)
             .take(1)
             .collect();
-        let Command::Remember(remember) = self.remember(0) else {
+        let Command::Tenant(TenantCommand::Remember(remember)) = self.remember(0) else {
             unreachable!("that is what it makes")
         };
-        Command::RememberMessages(Box::new(RememberMessages {
+        Command::Tenant(TenantCommand::RememberMessages(Box::new(RememberMessages {
             turns,
             remember: Remember {
                 scope: handed_over(),
                 ..*remember
             },
-        }))
+        })))
     }
 
     pub(crate) fn update(&mut self) -> Command {
@@ -273,7 +273,7 @@ impl World {
         let version = TenantRows::new(&self.model, &tenant())
             .memory(id)
             .map_or(1, |memory| memory.version);
-        Command::UpdateMemory(Box::new(UpdateMemory {
+        Command::Tenant(TenantCommand::UpdateMemory(Box::new(UpdateMemory {
             tenant: tenant(),
             id,
             expected_version: None,
@@ -292,20 +292,20 @@ impl World {
                 String::new()
             },
             vector: Some(VectorDraft::Pending),
-        }))
+        })))
     }
 
     pub(crate) fn resolve(&mut self) -> Command {
         let links = TenantRows::new(&self.model, &tenant()).links_after(None, 1_000);
         let conflict = links.iter().find(|link| link.is_open_conflict());
         let winner = conflict.map(|link| if self.draw.flag() { link.source } else { link.target });
-        Command::ResolveConflict(ResolveConflict {
+        Command::Tenant(TenantCommand::ResolveConflict(ResolveConflict {
             tenant: tenant(),
             link: conflict.map_or(LinkId::from_bytes([7; 16]), |link| link.id),
             winner: winner.filter(|_| self.draw.flag()),
             note: "decided".to_owned(),
             valid_to: None,
-        })
+        }))
     }
 }
 

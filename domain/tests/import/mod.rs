@@ -16,7 +16,7 @@ use waggle_domain::base::time::{Millis, Stamp};
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::record::{MemoryRecord, Record};
 use waggle_domain::query::export::{Export, ExportKinds, ExportScope};
-use waggle_domain::state::command::{Command, Entry};
+use waggle_domain::state::command::{Command, Entry, TenantCommand};
 use waggle_domain::state::import::prepare::Preparation;
 use waggle_domain::state::import::{ConflictReason, ImportRecords, ImportStrategy, Imported};
 use waggle_domain::state::outcome::{Outcome, Rejection};
@@ -38,12 +38,12 @@ fn records(model: &Model) -> Vec<Record> {
 }
 
 fn import_of(strategy: ImportStrategy, records: Vec<Record>) -> Command {
-    Command::ImportRecords(Box::new(ImportRecords {
+    Command::Tenant(TenantCommand::ImportRecords(Box::new(ImportRecords {
         tenant: tenant(),
         strategy,
         await_vectors: true,
         records,
-    }))
+    })))
 }
 
 fn import(model: &mut Model, strategy: ImportStrategy, records: Vec<Record>) -> Imported {
@@ -201,11 +201,11 @@ fn small() -> (Model, Vec<Record>) {
 fn what_was_erased_stays_erased_and_what_lives_is_not_erased() {
     let (mut model, file) = small();
     let id = memory_of(&mut file.clone()).memory.id;
-    let erase = Command::DeleteMemory {
+    let erase = Command::Tenant(TenantCommand::DeleteMemory {
         tenant: tenant(),
         id,
         expected_version: None,
-    };
+    });
     let (_, alive) = small();
     applied(&mut model, 1_750_000_000_000, &Principal("key:1".to_owned()), erase);
     let with_tombstone = records(&model);

@@ -5,7 +5,7 @@ use waggle_domain::base::kind::Role;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::VectorDraft;
 use waggle_domain::graph::record::Record;
-use waggle_domain::state::command::{Command, NewTurn};
+use waggle_domain::state::command::{Command, NewTurn, TenantCommand};
 use waggle_domain::state::handoff::{Named, NewMessage, StoreMessages, content_of, identity_of};
 use waggle_domain::state::import::ImportStrategy;
 use waggle_domain::state::outcome::Outcome;
@@ -30,12 +30,12 @@ fn handed_over_twice(world: &mut World) -> Command {
             },
         }
     });
-    Command::StoreMessages(Box::new(StoreMessages {
+    Command::Tenant(TenantCommand::StoreMessages(Box::new(StoreMessages {
         tenant: tenant(),
         scope: handed_over(),
         namespace: "default".to_owned(),
         messages: names.into(),
-    }))
+    })))
 }
 
 #[test]

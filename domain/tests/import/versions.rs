@@ -3,7 +3,7 @@
 use waggle_domain::base::id::Principal;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::ChangeReason;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{Command, TenantCommand};
 use waggle_domain::state::import::{ConflictReason, ImportStrategy};
 use waggle_domain::state::tables::typed::TenantRows;
 
@@ -58,11 +58,11 @@ fn a_later_state_from_a_file_makes_nobody_else_the_author_and_is_erased_whole() 
     );
     assert_eq!(memory.content, "a later text");
 
-    let erase = Command::DeleteMemory {
+    let erase = Command::Tenant(TenantCommand::DeleteMemory {
         tenant: tenant.clone(),
         id,
         expected_version: None,
-    };
+    });
     applied(&mut model, 1_770_000_000_000, &Principal("key:1".to_owned()), erase);
     let left = TenantRows::new(&model, &tenant);
     assert!(left.versions(id, 10).is_empty() && left.evidence(id, 10).is_empty());

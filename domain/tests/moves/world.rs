@@ -12,7 +12,7 @@ use waggle_domain::cluster::placement::check;
 use waggle_domain::cluster::placement::moves::{self, Evidence, Move, MoveState};
 use waggle_domain::cluster::unit::{MoveId, Unit};
 use waggle_domain::graph::memory::VectorDraft;
-use waggle_domain::state::command::{Command, NewTurn, Remember, Request};
+use waggle_domain::state::command::{Command, NewTurn, Remember, Request, ShardCommand, TenantCommand};
 use waggle_domain::state::moving::{Chunk, MoveStep, MovedRow, Phase, Progress, Step};
 use waggle_domain::state::outcome::{Outcome, Rejection};
 use waggle_domain::state::tables::model::Model;
@@ -108,7 +108,7 @@ impl World {
         let mut id = [0; 16];
         id[..4].copy_from_slice(&self.writes.to_be_bytes());
         let turn = TurnId::from_bytes(id);
-        let command = Command::Remember(Box::new(Remember {
+        let command = Command::Tenant(TenantCommand::Remember(Box::new(Remember {
             tenant: tenant.clone(),
             scope: Scope::default(),
             namespace: String::new(),
@@ -123,7 +123,7 @@ impl World {
             }],
             memories: Vec::new(),
             links: Vec::new(),
-        }));
+        })));
         let asked = Request {
             id: RequestId(format!("request {request}")),
             arguments: 1,
@@ -309,7 +309,9 @@ impl World {
             _ => self.flying.swap_remove(at),
         };
         let (id, word) = (step.id, step.step.word());
-        let outcome = self.shard(shard).apply(Command::MoveStep(Box::new(step)), None);
+        let outcome = self
+            .shard(shard)
+            .apply(ShardCommand::MoveStep(Box::new(step)).into(), None);
         if outcome == Outcome::Done {
             self.answered.insert((id, word));
         }

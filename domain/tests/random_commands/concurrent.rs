@@ -2,7 +2,7 @@
 
 use waggle_domain::federation::{Action, Batch, Record, RecordKey, Refusal, Share, Shipped, Value};
 use waggle_domain::graph::memory::VectorDraft;
-use waggle_domain::state::command::{Command, ResolveConflict};
+use waggle_domain::state::command::{ResolveConflict, TenantCommand};
 
 use super::Step;
 use super::sites::{ALL, Sites};
@@ -102,13 +102,14 @@ fn contradicting_facts_conflict_and_opposite_resolutions_keep_one() {
         let winner = Some(sites.world.memories[2 + site]);
         sites.apply(
             site,
-            Command::ResolveConflict(ResolveConflict {
+            TenantCommand::ResolveConflict(ResolveConflict {
                 tenant: tenant(),
                 link,
                 winner,
                 note: String::new(),
                 valid_to: None,
-            }),
+            })
+            .into(),
         );
     }
     sites.settle();

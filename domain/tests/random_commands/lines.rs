@@ -13,7 +13,7 @@ use waggle_domain::federation::{Action, RecordKey, Share, Value, site_of};
 use waggle_domain::graph::attributes::facts::{self, LineFacts, Owner};
 use waggle_domain::graph::attributes::{Audience, MemoryAttributes, Provenance};
 use waggle_domain::graph::memory::{Memory, VectorDraft};
-use waggle_domain::state::command::{Command, NewSpan, NewTurn, UpdateMemory};
+use waggle_domain::state::command::{Command, NewSpan, NewTurn, ShardCommand, TenantCommand, UpdateMemory};
 
 use super::convergence::seeded;
 use super::sites::{ALL, Sites, name};
@@ -86,7 +86,7 @@ impl Sites {
 
     fn upgrade(&mut self, site: usize, format: FormatVersion) {
         self.formats[site] = format;
-        self.apply(site, Command::ActivateFormat(format));
+        self.apply(site, ShardCommand::ActivateFormat(format).into());
     }
 
     fn write_line(&mut self, site: usize, event: Event, text: u8) -> MemoryId {
@@ -126,7 +126,8 @@ impl Sites {
             _ => {}
         }
         let id = new.id;
-        let Command::Remember(mut write) = self.world.remember(0, &name(site), turns, vec![new]) else {
+        let Command::Tenant(TenantCommand::Remember(mut write)) = self.world.remember(0, &name(site), turns, vec![new])
+        else {
             unreachable!()
         };
         "codex".clone_into(&mut write.scope.agent_id);
@@ -134,7 +135,7 @@ impl Sites {
         if matches!(event, Event::StoreForTeam | Event::StoreForEndUsers) {
             write.scope.project.clear();
         }
-        self.apply(site, Command::Remember(write));
+        self.apply(site, TenantCommand::Remember(write).into());
         id
     }
 
@@ -173,7 +174,7 @@ impl Sites {
             Event::Retire => update.valid_to = Some(Millis(self.now + 5)),
             _ => update.valid_to = Some(UpdateMemory::NO_END),
         }
-        self.apply(site, Command::UpdateMemory(Box::new(update)));
+        self.apply(site, TenantCommand::UpdateMemory(Box::new(update)).into());
     }
 
     fn shared_lines(&self, site: usize) -> BTreeSet<String> {

@@ -18,7 +18,7 @@ use waggle_domain::base::id::{Principal, RequestId};
 use waggle_domain::base::time::{Millis, Stamp};
 use waggle_domain::query::export::{Export, ExportKinds, ExportScope};
 use waggle_domain::query::invariant;
-use waggle_domain::state::command::{Command, Entry, Request};
+use waggle_domain::state::command::{Command, Entry, Request, TenantCommand};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::model::Model;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -163,7 +163,7 @@ proptest! {
             let entry = Entry { stamp, principal: Principal("key:a".to_owned()), request: Some(request), command };
             let applied = apply(&mut model, &entry);
             prop_assert_eq!(&apply(&mut replica, &entry), &applied);
-            if let (Outcome::Cleared(cleared), Command::Clear(clear)) = (&applied.outcome, &entry.command) {
+            if let (Outcome::Cleared(cleared), Command::Tenant(TenantCommand::Clear(clear))) = (&applied.outcome, &entry.command) {
                 world.clearing = cleared.next.clone().map(|point| (clear.target.clone(), point));
             }
             let violations = invariant::check(model.rows());

@@ -8,7 +8,7 @@ use waggle_domain::federation::{Action, RecordKey, Share};
 use waggle_domain::governance::erasure::{self, Erasure, Target};
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::query::export::{Export, ExportKinds, ExportScope};
-use waggle_domain::state::command::{Command, ResolveConflict, StoreLink};
+use waggle_domain::state::command::{Command, ResolveConflict, ShardCommand, StoreLink, TenantCommand};
 
 use super::Step;
 use super::concurrent::{edit, seen, store};
@@ -24,7 +24,7 @@ impl Sites {
     pub(super) fn of_format_3(count: usize) -> Self {
         let mut sites = Self::new(count);
         sites.formats.fill(FormatVersion::THIRD);
-        (0..count).for_each(|site| _ = sites.apply(site, Command::ActivateFormat(FormatVersion::THIRD)));
+        (0..count).for_each(|site| _ = sites.apply(site, ShardCommand::ActivateFormat(FormatVersion::THIRD).into()));
         sites
     }
 
@@ -43,7 +43,10 @@ impl Sites {
     }
 
     fn erasure(&mut self, site: usize, step: erasure::Step) {
-        self.apply(site, Command::Erasure(Box::new(Erasure { tenant: tenant(), step })));
+        self.apply(
+            site,
+            TenantCommand::Erasure(Box::new(Erasure { tenant: tenant(), step })).into(),
+        );
     }
 
     /// A retention run for which everything is old.
@@ -100,7 +103,7 @@ impl Sites {
             relationship: Relationship::Updates,
             weight_thousandths: 1_000,
         };
-        self.apply(site, Command::StoreLink(link));
+        self.apply(site, TenantCommand::StoreLink(link).into());
         let resolution = ResolveConflict {
             tenant: tenant(),
             link: id,
@@ -108,7 +111,7 @@ impl Sites {
             note: String::new(),
             valid_to: None,
         };
-        self.apply(site, Command::ResolveConflict(resolution));
+        self.apply(site, TenantCommand::ResolveConflict(resolution).into());
     }
 
     fn holds(&self, site: usize, text: &str) -> bool {
@@ -139,7 +142,7 @@ fn a_clean_up_stays_local_if_the_owners_withdrawal_is_heard_late() {
         sites.step(0, &store(1, 1, 0));
         sites.settle();
         sites.step(1, &CLEAR);
-        sites.apply(1, Command::ActivateFormat(FormatVersion::THIRD));
+        sites.apply(1, ShardCommand::ActivateFormat(FormatVersion::THIRD).into());
         sites.share(0, 1, "*", None);
         sites.share(0, 1, "*", Some(ALL));
         sites.settle();
@@ -222,7 +225,7 @@ fn deletions_from_format_2_can_be_withheld() {
     sites.settle();
     sites.share(1, 0, "*", None);
     sites.step(1, &CLEAR);
-    sites.apply(1, Command::ActivateFormat(FormatVersion::THIRD));
+    sites.apply(1, ShardCommand::ActivateFormat(FormatVersion::THIRD).into());
     sites.federate(1, 0, Action::Withhold(vec![RecordKey::Memory(sites.world.memories[0])]));
     sites.share(1, 0, "*", Some(ALL));
     sites.settle();
@@ -290,12 +293,13 @@ fn a_hub_without_transit_passes_on_no_text_that_it_touches() {
     sites.step(1, &edit(1, 7));
     sites.settle();
     for which in 0..2 {
-        let Some(Command::UpdateMemory(mut relabel)) = sites.world.command(&edit(which, 0)) else {
+        let Some(Command::Tenant(TenantCommand::UpdateMemory(mut relabel))) = sites.world.command(&edit(which, 0))
+        else {
             panic!("an update")
         };
         (relabel.content, relabel.label) = (None, Some("renamed".to_owned()));
         relabel.based_on_version = sites.memories(0)[usize::from(which)].version;
-        sites.apply(0, Command::UpdateMemory(relabel));
+        sites.apply(0, TenantCommand::UpdateMemory(relabel).into());
     }
     sites.settle();
     assert!(sites.holds(1, "renamed") && !sites.holds(2, "content 1") && !sites.holds(2, "content 7"));

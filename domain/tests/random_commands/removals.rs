@@ -25,7 +25,7 @@ use waggle_domain::governance::erasure::{Erasure, Step as ErasureStep, Target};
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::query::invariant;
 use waggle_domain::state::clear::{Clear, ClearTarget};
-use waggle_domain::state::command::{Command, Remember, ResolveConflict, StoreLink};
+use waggle_domain::state::command::{Command, Remember, ResolveConflict, ShardCommand, StoreLink, TenantCommand};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::recovery::{Recovery, RecoveryStep, TrashEntry};
 use waggle_domain::state::tables::TenantKey;
@@ -128,7 +128,7 @@ impl Run {
             .map(|has_trash| if has_trash { format } else { FormatVersion::THIRD })
             .to_vec();
         sites.join(0, 1, pattern, ALL);
-        (0..2).for_each(|site| drop(sites.apply(site, Command::ActivateFormat(format))));
+        (0..2).for_each(|site| drop(sites.apply(site, ShardCommand::ActivateFormat(format).into())));
         Self {
             sites,
             fault,
@@ -163,15 +163,19 @@ impl Run {
 
     fn recovery(&mut self, site: usize, step: RecoveryStep) {
         assert_eq!(
-            self.sites
-                .apply(site, Command::Recovery(Box::new(Recovery { tenant: tenant(), step }))),
+            self.sites.apply(
+                site,
+                TenantCommand::Recovery(Box::new(Recovery { tenant: tenant(), step })).into()
+            ),
             Outcome::Done
         );
     }
 
     fn erasure(&mut self, site: usize, step: ErasureStep) {
-        self.sites
-            .apply(site, Command::Erasure(Box::new(Erasure { tenant: tenant(), step })));
+        self.sites.apply(
+            site,
+            TenantCommand::Erasure(Box::new(Erasure { tenant: tenant(), step })).into(),
+        );
     }
 
     fn pull(&mut self, to: usize, limit: usize) -> bool {
@@ -205,7 +209,9 @@ impl Run {
             session: n % 3,
             texts: vec![(1, 0)],
         };
-        let (Some(Command::Remember(mut command)), word) = (self.sites.world.command(&step), self.word()) else {
+        let (Some(Command::Tenant(TenantCommand::Remember(mut command))), word) =
+            (self.sites.world.command(&step), self.word())
+        else {
             unreachable!()
         };
         let new = &mut command.memories[0];
@@ -227,13 +233,13 @@ impl Run {
     fn store(&mut self, site: usize, n: u8, with_turn: bool) -> MemoryId {
         let command = self.statement(n, with_turn);
         let id = command.memories[0].id;
-        self.sites.apply(site, Command::Remember(command));
+        self.sites.apply(site, TenantCommand::Remember(command).into());
         self.kept.insert(id);
         id
     }
 
     fn edit(&mut self, site: usize, memory: &Memory) {
-        let Some(Command::UpdateMemory(mut update)) = self.sites.world.command(&Step::Update {
+        let Some(Command::Tenant(TenantCommand::UpdateMemory(mut update))) = self.sites.world.command(&Step::Update {
             which: 1,
             text: 1,
             value: 0,
@@ -242,7 +248,7 @@ impl Run {
         };
         (update.id, update.content, update.statement) = (memory.id, Some(self.word()), None);
         self.contributors.insert((self.author, memory.id));
-        self.sites.apply(site, Command::UpdateMemory(update));
+        self.sites.apply(site, TenantCommand::UpdateMemory(update).into());
     }
 
     fn supersede(&mut self, site: usize, old: &Memory) {
@@ -252,24 +258,26 @@ impl Run {
         );
         self.sites.apply(
             site,
-            Command::StoreLink(StoreLink {
+            TenantCommand::StoreLink(StoreLink {
                 tenant: tenant(),
                 id,
                 source: new,
                 target: old.id,
                 relationship: Relationship::Updates,
                 weight_thousandths: 500,
-            }),
+            })
+            .into(),
         );
         self.sites.apply(
             site,
-            Command::ResolveConflict(ResolveConflict {
+            TenantCommand::ResolveConflict(ResolveConflict {
                 tenant: tenant(),
                 link: id,
                 winner: Some(new),
                 note: String::new(),
                 valid_to: None,
-            }),
+            })
+            .into(),
         );
     }
 
@@ -290,7 +298,7 @@ impl Run {
             from: None,
             rows_max: 10,
         };
-        while let Outcome::Cleared(done) = self.sites.apply(site, Command::Clear(command.clone()))
+        while let Outcome::Cleared(done) = self.sites.apply(site, TenantCommand::Clear(command.clone()).into())
             && done.next.is_some()
         {
             command.from = done.next;
@@ -403,11 +411,12 @@ impl Run {
                 self.kept.remove(&memory.id);
                 self.sites.apply(
                     site,
-                    Command::DeleteMemory {
+                    TenantCommand::DeleteMemory {
                         tenant: tenant(),
                         id: memory.id,
                         expected_version: None,
-                    },
+                    }
+                    .into(),
                 );
             }
             (Op::Clear, _) => self.clear(site, PROJECTS[usize::from(n % 2)]),

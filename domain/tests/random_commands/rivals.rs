@@ -4,7 +4,7 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::LinkId;
 use waggle_domain::base::kind::Relationship;
 use waggle_domain::federation::Share;
-use waggle_domain::state::command::{Command, RememberLinked, ResolveConflict, StoreLink};
+use waggle_domain::state::command::{Command, RememberLinked, ResolveConflict, StoreLink, TenantCommand};
 use waggle_domain::state::curation::{Curate, CuratedLink};
 use waggle_domain::state::outcome::{Outcome, Rejection};
 use waggle_domain::state::recovery::{Recovery, RecoveryStep};
@@ -27,7 +27,7 @@ fn sites(is_mutual: bool) -> Sites {
 
 /// Stores "content TEXT" in place of the memories with these numbers.
 fn replace(sites: &mut Sites, site: usize, text: u8, old: &[usize]) -> Outcome {
-    let Some(Command::Remember(remember)) = sites.world.command(&store(text, text, 0)) else {
+    let Some(Command::Tenant(TenantCommand::Remember(remember))) = sites.world.command(&store(text, text, 0)) else {
         panic!("a write");
     };
     let mut supersedes = Vec::new();
@@ -39,7 +39,7 @@ fn replace(sites: &mut Sites, site: usize, text: u8, old: &[usize]) -> Outcome {
         supersedes,
         turn_links: Vec::new(),
     };
-    sites.apply(site, Command::RememberLinked(Box::new(linked)))
+    sites.apply(site, TenantCommand::RememberLinked(Box::new(linked)).into())
 }
 
 fn is_refused(outcome: &Outcome) -> bool {
@@ -91,7 +91,7 @@ fn an_edit_that_meets_a_replacement_at_another_site_becomes_a_conflict() {
             note: String::new(),
             valid_to: None,
         };
-        sites.apply(0, Command::ResolveConflict(decision));
+        sites.apply(0, TenantCommand::ResolveConflict(decision).into());
         sites.settle();
         assert_eq!(seen(&sites, 1), ("3".into(), 0));
     }
@@ -116,9 +116,9 @@ fn a_decision_makes_no_second_successor() {
         note: String::new(),
         valid_to: None,
     };
-    sites.apply(0, Command::StoreLink(link));
+    sites.apply(0, TenantCommand::StoreLink(link).into());
     replace(&mut sites, 0, 5, &[0]);
-    let outcome = sites.apply(0, Command::ResolveConflict(decision));
+    let outcome = sites.apply(0, TenantCommand::ResolveConflict(decision).into());
     assert!(
         matches!(outcome, Outcome::Rejected(Rejection::NotResolvable { .. })),
         "{outcome:?}"
@@ -135,7 +135,10 @@ fn a_replacement_that_returns_from_the_trash_opposes_a_later_one() {
         project: "p0".to_owned(),
         ids: vec![sites.world.memories[1].into()],
     };
-    sites.apply(0, Command::Recovery(Box::new(Recovery { tenant: tenant(), step })));
+    sites.apply(
+        0,
+        TenantCommand::Recovery(Box::new(Recovery { tenant: tenant(), step })).into(),
+    );
     sites.settle();
     assert_eq!(
         [seen(&sites, 0), seen(&sites, 1)],
@@ -147,7 +150,7 @@ fn a_replacement_that_returns_from_the_trash_opposes_a_later_one() {
 fn a_curators_note_opposes_the_successor_of_the_memory_that_it_replaces() {
     let mut sites = sites(true);
     replace(&mut sites, 0, 3, &[0]);
-    let Some(Command::Remember(mut remember)) = sites.world.command(&store(5, 5, 0)) else {
+    let Some(Command::Tenant(TenantCommand::Remember(mut remember))) = sites.world.command(&store(5, 5, 0)) else {
         panic!("a write");
     };
     remember.memories[0].tags = vec!["curated".to_owned()];
@@ -165,7 +168,7 @@ fn a_curators_note_opposes_the_successor_of_the_memory_that_it_replaces() {
         retired: Vec::new(),
     };
     sites.now += 1_000;
-    let outcome = sites.apply(0, Command::Curate(Box::new(curate)));
+    let outcome = sites.apply(0, TenantCommand::Curate(Box::new(curate)).into());
     assert_eq!(seen(&sites, 0), ("3 5".into(), 1), "{outcome:?}");
 }
 

@@ -10,7 +10,7 @@ use waggle_domain::federation::{Action, Batch, Capabilities, Federate, Pulled, R
 use waggle_domain::graph::attributes::facts;
 use waggle_domain::query::federation::feed::{Outbound, Summary};
 use waggle_domain::query::invariant;
-use waggle_domain::state::command::{Command, Entry};
+use waggle_domain::state::command::{Command, Entry, ShardCommand, TenantCommand};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::model::Model;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -83,7 +83,7 @@ impl Sites {
         let Some(mut command) = self.world.command(step) else {
             return;
         };
-        if let Command::UpdateMemory(update) = &mut command {
+        if let Command::Tenant(TenantCommand::UpdateMemory(update)) = &mut command {
             update.based_on_version = self.rows(site).resolved(update.id).map_or(1, |memory| memory.version);
         }
         self.apply(site, command);
@@ -92,11 +92,12 @@ impl Sites {
     pub(super) fn federate(&mut self, site: usize, peer: usize, action: Action) -> Outcome {
         self.apply(
             site,
-            Command::Federate(Box::new(Federate {
+            TenantCommand::Federate(Box::new(Federate {
                 tenant: tenant(),
                 site: name(peer),
                 action,
-            })),
+            }))
+            .into(),
         )
     }
 
@@ -109,8 +110,8 @@ impl Sites {
         }
         let mut policy = sharing.into_policy();
         policy.version += 1;
-        self.apply(site, Command::ActivateFormat(self.formats[site]));
-        self.apply(site, Command::InstallPolicy(tenant(), policy));
+        self.apply(site, ShardCommand::ActivateFormat(self.formats[site]).into());
+        self.apply(site, TenantCommand::InstallPolicy(tenant(), policy).into());
         while self.rows(site).needs_scan() {
             assert_eq!(self.federate(site, site, Action::Scan), Outcome::Done);
         }

@@ -10,7 +10,7 @@ use waggle_domain::graph::record::Record;
 use waggle_domain::state::clear::{Clear, ClearPoint, ClearTarget};
 use waggle_domain::state::command::{
     AttachVectors, Canonicalize, Command, LateVector, NewEvidence, NewLink, NewMemory, NewSpan, NewTurn, NoteUse,
-    Remember, ResolveConflict, StoreLink, UpdateLink, UpdateMemory,
+    Remember, ResolveConflict, StoreLink, TenantCommand, UpdateLink, UpdateMemory,
 };
 use waggle_domain::state::handoff::{NewMessage, RememberMessages, StoreMessages};
 use waggle_domain::state::import::prepare::Preparation;
@@ -155,7 +155,7 @@ impl World {
                 shared_terms: Vec::new(),
             })
             .collect();
-        Command::Remember(Box::new(Remember {
+        Command::Tenant(TenantCommand::Remember(Box::new(Remember {
             tenant: tenant(),
             scope: Scope {
                 project: format!("P{project}"),
@@ -168,7 +168,7 @@ impl World {
             turns,
             memories,
             links,
-        }))
+        })))
     }
 
     pub(crate) fn command(&mut self, step: &Step) -> Option<Command> {
@@ -222,16 +222,16 @@ impl World {
             Step::Link { a, b, relationship } => {
                 let id = LinkId::from_bytes(self.bytes());
                 self.links.push(id);
-                Command::StoreLink(StoreLink {
+                Command::Tenant(TenantCommand::StoreLink(StoreLink {
                     tenant: tenant(),
                     id,
                     source: Self::pick(&self.memories, *a)?,
                     target: Self::pick(&self.memories, *b)?,
                     relationship: Relationship::from_number(*relationship)?,
                     weight_thousandths: 500,
-                })
+                }))
             }
-            Step::Resolve { which, winner } => Command::ResolveConflict(ResolveConflict {
+            Step::Resolve { which, winner } => Command::Tenant(TenantCommand::ResolveConflict(ResolveConflict {
                 tenant: tenant(),
                 link: Self::pick(&self.links, *which)?,
                 winner: if *winner == 0 {
@@ -241,50 +241,52 @@ impl World {
                 },
                 note: String::new(),
                 valid_to: None,
-            }),
-            Step::Update { which, text, value } => Command::UpdateMemory(Box::new(UpdateMemory {
-                tenant: tenant(),
-                id: Self::pick(&self.memories, *which)?,
-                expected_version: None,
-                based_on_version: 1,
-                label: None,
-                content: Some(format!("content {text}")),
-                tags: None,
-                valid_from: None,
-                valid_to: None,
-                metadata: which.is_multiple_of(3).then(|| format!(r#"{{"changed":{text}}}"#)),
-                statement: Some(Self::statement(*text, 0, *value, false, false, false)),
-                rules_version: 1,
-                note: String::new(),
-                vector: Some(VectorDraft::Pending),
             })),
-            Step::Delete { which } => Command::DeleteMemory {
+            Step::Update { which, text, value } => {
+                Command::Tenant(TenantCommand::UpdateMemory(Box::new(UpdateMemory {
+                    tenant: tenant(),
+                    id: Self::pick(&self.memories, *which)?,
+                    expected_version: None,
+                    based_on_version: 1,
+                    label: None,
+                    content: Some(format!("content {text}")),
+                    tags: None,
+                    valid_from: None,
+                    valid_to: None,
+                    metadata: which.is_multiple_of(3).then(|| format!(r#"{{"changed":{text}}}"#)),
+                    statement: Some(Self::statement(*text, 0, *value, false, false, false)),
+                    rules_version: 1,
+                    note: String::new(),
+                    vector: Some(VectorDraft::Pending),
+                })))
+            }
+            Step::Delete { which } => Command::Tenant(TenantCommand::DeleteMemory {
                 tenant: tenant(),
                 id: Self::pick(&self.memories, *which)?,
                 // Sometimes it is another one by then.
                 expected_version: which.is_multiple_of(3).then_some(1),
-            },
-            Step::Unlink { which } => Command::DeleteLink {
+            }),
+            Step::Unlink { which } => Command::Tenant(TenantCommand::DeleteLink {
                 tenant: tenant(),
                 id: Self::pick(&self.links, *which)?,
                 expected_version: which.is_multiple_of(3).then_some(1),
-            },
-            Step::Weigh { which, weight } => Command::UpdateLink(UpdateLink {
+            }),
+            Step::Weigh { which, weight } => Command::Tenant(TenantCommand::UpdateLink(UpdateLink {
                 tenant: tenant(),
                 id: Self::pick(&self.links, *which)?,
                 expected_version: weight.is_multiple_of(3).then_some(1),
                 // Up to 1,275, which is more than a link can weigh.
                 weight_thousandths: u32::from(*weight) * 5,
-            }),
+            })),
             Step::Import { strategy, change, keep } => self.import(*strategy, *change, *keep)?,
-            Step::Canonicalize { which, canonical } => Command::Canonicalize(Canonicalize {
+            Step::Canonicalize { which, canonical } => Command::Tenant(TenantCommand::Canonicalize(Canonicalize {
                 tenant: tenant(),
                 memories: which
                     .iter()
                     .filter_map(|which| Self::pick(&self.memories, *which))
                     .collect(),
                 canonical: Self::pick(&self.memories, *canonical)?,
-            }),
+            })),
             Step::Clear { target, rows_max } => {
                 let fresh = match target {
                     0 => ClearTarget::All,
@@ -302,14 +304,14 @@ impl World {
                     Some((target, point)) => (target, Some(point)),
                     None => (fresh, None),
                 };
-                Command::Clear(Clear {
+                Command::Tenant(TenantCommand::Clear(Clear {
                     tenant: tenant(),
                     target,
                     from,
                     rows_max: u32::from(*rows_max),
-                })
+                }))
             }
-            Step::Use { which, day } => Command::NoteUse(NoteUse {
+            Step::Use { which, day } => Command::Tenant(TenantCommand::NoteUse(NoteUse {
                 tenant: tenant(),
                 day: Millis(i64::from(*day) * Millis::DAY),
                 // Some of them are gone or merged.
@@ -320,8 +322,8 @@ impl World {
                     .step_by(3)
                     .copied()
                     .collect(),
-            }),
-            Step::Attach => Command::AttachVectors(AttachVectors {
+            })),
+            Step::Attach => Command::Tenant(TenantCommand::AttachVectors(AttachVectors {
                 tenant: tenant(),
                 items: self
                     .memories
@@ -336,7 +338,7 @@ impl World {
                         }),
                     })
                     .collect(),
-            }),
+            })),
         })
     }
 }
@@ -372,7 +374,7 @@ impl World {
             project: change.is_multiple_of(5).then(|| "branch".to_owned()),
             new_ids: change.is_multiple_of(5),
         };
-        Some(Command::ImportRecords(Box::new(ImportRecords {
+        Some(Command::Tenant(TenantCommand::ImportRecords(Box::new(ImportRecords {
             tenant: tenant(),
             strategy: ImportStrategy::from_number(strategy)?,
             await_vectors: !change.is_multiple_of(7),
@@ -380,17 +382,17 @@ impl World {
                 .into_iter()
                 .filter_map(|record| prepared.prepare(record))
                 .collect(),
-        })))
+        }))))
     }
 
     /// An import of these records as they are.
     pub(crate) fn import_whole(records: Vec<Record>) -> Command {
-        Command::ImportRecords(Box::new(ImportRecords {
+        Command::Tenant(TenantCommand::ImportRecords(Box::new(ImportRecords {
             tenant: tenant(),
             strategy: ImportStrategy::SkipExisting,
             await_vectors: false,
             records,
-        }))
+        })))
     }
 
     pub(crate) fn hand_off(&mut self, project: u8, session: u8, messages: &[(u8, u8)]) -> Command {
@@ -413,15 +415,17 @@ impl World {
                 }
             })
             .collect();
-        let Command::Remember(remember) = self.remember(project, &format!("s{session}"), Vec::new(), Vec::new()) else {
+        let Command::Tenant(TenantCommand::Remember(remember)) =
+            self.remember(project, &format!("s{session}"), Vec::new(), Vec::new())
+        else {
             unreachable!("remember makes Remember")
         };
-        Command::StoreMessages(Box::new(StoreMessages {
+        Command::Tenant(TenantCommand::StoreMessages(Box::new(StoreMessages {
             tenant: remember.tenant,
             scope: remember.scope,
             namespace: remember.namespace,
             messages,
-        }))
+        })))
     }
 
     /// Some of the turns were never stored, are of another session, or were extracted from: apply must tell.
@@ -438,13 +442,16 @@ impl World {
         };
         let statement = Self::statement(text, 0, value, false, false, false);
         let memory = self.memory(text, statement, Kind::Decision, Some(span), true);
-        let Command::Remember(remember) = self.remember(project, &format!("s{session}"), Vec::new(), vec![memory])
+        let Command::Tenant(TenantCommand::Remember(remember)) =
+            self.remember(project, &format!("s{session}"), Vec::new(), vec![memory])
         else {
             unreachable!("remember makes Remember")
         };
-        Some(Command::RememberMessages(Box::new(RememberMessages {
-            turns: chosen.into_iter().map(|(turn, ..)| turn).collect(),
-            remember: *remember,
-        })))
+        Some(Command::Tenant(TenantCommand::RememberMessages(Box::new(
+            RememberMessages {
+                turns: chosen.into_iter().map(|(turn, ..)| turn).collect(),
+                remember: *remember,
+            },
+        ))))
     }
 }

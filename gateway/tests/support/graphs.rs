@@ -10,7 +10,7 @@ use waggle_domain::base::id::{Principal, TenantId};
 use waggle_domain::base::time::{Millis, Stamp};
 use waggle_domain::graph::record::Record;
 use waggle_domain::query::export::{Export, ExportKinds, ExportScope};
-use waggle_domain::state::command::{Command, Entry};
+use waggle_domain::state::command::{Command, Entry, TenantCommand};
 use waggle_domain::state::import::prepare::Preparation;
 use waggle_domain::state::import::{Counted, ImportRecords, ImportStrategy};
 use waggle_domain::state::outcome::Outcome;
@@ -62,12 +62,12 @@ impl Graphs {
             },
             principal: Principal("key:stub".to_owned()),
             request: None,
-            command: Command::ImportRecords(Box::new(ImportRecords {
+            command: Command::Tenant(TenantCommand::ImportRecords(Box::new(ImportRecords {
                 tenant: tenant.parse().expect("a tenant"),
                 strategy,
                 await_vectors: true,
                 records,
-            })),
+            }))),
         };
         apply(models.entry(tenant.to_owned()).or_default(), &entry).outcome
     }

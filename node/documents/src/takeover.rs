@@ -313,8 +313,7 @@ fn withdrawn_parts(
     for note in &notes {
         for (label, count) in &counts {
             for name in (1..=count + PARTS_LOST_MAX).map(|number| name_of(label, number)) {
-                let is_used =
-                    |id: &MemoryId| rows.resolved(*id).is_some() || rows.tombstone(rows.follow(*id)).is_some();
+                let is_used = |id: &MemoryId| rows.fate(*id).was_stored();
                 let mut used = generations(first_id(&import.project, note, &name)).take_while(is_used);
                 if let Some(id) = used.find(|id| removal_by_person(rows, *id).is_some()) {
                     let erased = rows.tombstone(id).and_then(|tombstone| tombstone.of);

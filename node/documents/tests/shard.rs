@@ -23,7 +23,8 @@ use waggle_domain::query::erasure::select::Cursor;
 use waggle_domain::query::export::{Export, ExportKinds, ExportScope};
 use waggle_domain::query::invariant;
 use waggle_domain::state::command::{
-    Command, Entry, NewEvidence, NewMemory, Remember, ResolveConflict, StoreLink, UpdateMemory,
+    Command, Entry, NewEvidence, NewMemory, Remember, ResolveConflict, ShardCommand, StoreLink, TenantCommand,
+    UpdateMemory,
 };
 use waggle_domain::state::import::{ImportRecords, ImportStrategy};
 use waggle_domain::state::outcome::Outcome;
@@ -73,7 +74,7 @@ impl Shard {
     }
 
     pub(super) fn activate(&mut self, format: FormatVersion) {
-        self.run(Command::ActivateFormat(format), author());
+        self.run(ShardCommand::ActivateFormat(format).into(), author());
     }
 
     /// With these files, imported as a gateway does it before format 8.
@@ -92,7 +93,7 @@ impl Shard {
             model: Model::default(),
             tenant: tenant(),
         };
-        shard.run(Command::ActivateFormat(FormatVersion::SEVENTH), author());
+        shard.run(ShardCommand::ActivateFormat(FormatVersion::SEVENTH).into(), author());
         let options = NoteOptions {
             project: Some(PROJECT.to_owned()),
             folder: shard.source.folder.clone(),
@@ -141,7 +142,7 @@ impl Shard {
             records: Export::new(other.rows(), ExportScope::default(), kinds).collect(),
         };
         self.count = self.count.max(other.count);
-        self.run(Command::ImportRecords(Box::new(import)), author());
+        self.run(TenantCommand::ImportRecords(Box::new(import)).into(), author());
     }
 
     pub(super) fn rows(&self) -> TenantRows<'_> {
@@ -205,7 +206,7 @@ impl Shard {
         let mut reports = Vec::new();
         for plan in plans {
             for command in plan.commands {
-                self.run(Command::ChangeSections(Box::new(command)), author());
+                self.run(TenantCommand::ChangeSections(Box::new(command)).into(), author());
             }
             reports.push(plan.report);
         }
@@ -213,14 +214,14 @@ impl Shard {
         let note = note_of_last_file(&Import::new(self.rows(), &self.source, &importer, self.now()));
         let waits = |report: &PageReport| report.held.as_ref().is_some_and(|held| !held.is_released);
         if let Some(note) = note.filter(|_| self.is_whole_folder && !reports.iter().any(waits)) {
-            self.run(Command::ChangeSections(Box::new(note)), author());
+            self.run(TenantCommand::ChangeSections(Box::new(note)).into(), author());
         }
         let mut left = Inventory::of(self.rows(), &self.source).pages;
         let is_awaited = |key: &u64| reports.iter().any(|report| report.renamed_from == Some(*key));
         left.retain(|key, _| missing.contains(key) && !is_awaited(key));
         let sections = Vec::from_iter(left.into_values().flat_map(|page| page.sections));
         for command in removals(self.rows(), &sections) {
-            self.run(Command::ChangeSections(Box::new(command)), author());
+            self.run(TenantCommand::ChangeSections(Box::new(command)).into(), author());
         }
         let violations = invariant::check(self.model.rows());
         assert!(violations.is_empty(), "{violations:?}");
@@ -287,7 +288,7 @@ impl Shard {
             note: String::new(),
         };
         change(&mut update);
-        self.correct(Command::UpdateMemory(Box::new(update)));
+        self.correct(TenantCommand::UpdateMemory(Box::new(update)).into());
     }
 
     pub(super) fn edit(&mut self, memory: &Memory, text: &str) {
@@ -311,11 +312,14 @@ impl Shard {
     }
 
     pub(super) fn delete(&mut self, memory: &Memory) {
-        self.correct(Command::DeleteMemory {
-            tenant: tenant(),
-            id: memory.id,
-            expected_version: None,
-        });
+        self.correct(
+            TenantCommand::DeleteMemory {
+                tenant: tenant(),
+                id: memory.id,
+                expected_version: None,
+            }
+            .into(),
+        );
     }
 
     pub(super) fn erase(&mut self, memory: &Memory) {
@@ -325,7 +329,7 @@ impl Shard {
     /// As an erasure arrives that brings no marks.
     pub(super) fn erase_at_peer(&mut self, memory: &Memory) {
         let step = Step::Remove(vec![Target::Memory(memory.id)]);
-        let erasure = Command::Erasure(Box::new(Erasure { tenant: tenant(), step }));
+        let erasure = Command::Tenant(TenantCommand::Erasure(Box::new(Erasure { tenant: tenant(), step })));
         self.run(erasure, Principal("site:paris".to_owned()));
     }
 
@@ -342,7 +346,7 @@ impl Shard {
     }
 
     fn erasure(&mut self, step: Step) {
-        self.correct(Command::Erasure(Box::new(Erasure { tenant: tenant(), step })));
+        self.correct(TenantCommand::Erasure(Box::new(Erasure { tenant: tenant(), step })).into());
     }
 
     /// Runs a retention of 90 days, 200 days later, and with `is_imported` just after an import of the folder.
@@ -351,7 +355,7 @@ impl Shard {
         let importer = author();
         let note = note_of_folder(&Import::new(self.rows(), &self.source, &importer, self.now()));
         if let Some(note) = note.filter(|_| is_imported) {
-            self.run(Command::ChangeSections(Box::new(note)), author());
+            self.run(TenantCommand::ChangeSections(Box::new(note)).into(), author());
         }
         self.erasure(Step::Configure {
             enabled: Some(true),
@@ -409,26 +413,32 @@ impl Shard {
         let id = note.id;
         self.correct(remember(memory.scope.clone(), note));
         let link = LinkId::from_bytes(id.bytes());
-        self.correct(Command::StoreLink(StoreLink {
-            tenant: tenant(),
-            id: link,
-            source: id,
-            target: memory.id,
-            relationship: Relationship::Updates,
-            weight_thousandths: 1_000,
-        }));
-        self.correct(Command::ResolveConflict(ResolveConflict {
-            tenant: tenant(),
-            link,
-            winner: Some(id),
-            note: String::new(),
-            valid_to: None,
-        }));
+        self.correct(
+            TenantCommand::StoreLink(StoreLink {
+                tenant: tenant(),
+                id: link,
+                source: id,
+                target: memory.id,
+                relationship: Relationship::Updates,
+                weight_thousandths: 1_000,
+            })
+            .into(),
+        );
+        self.correct(
+            TenantCommand::ResolveConflict(ResolveConflict {
+                tenant: tenant(),
+                link,
+                winner: Some(id),
+                note: String::new(),
+                valid_to: None,
+            })
+            .into(),
+        );
     }
 }
 
 fn remember(scope: Scope, memory: NewMemory) -> Command {
-    Command::Remember(Box::new(Remember {
+    Command::Tenant(TenantCommand::Remember(Box::new(Remember {
         tenant: tenant(),
         namespace: namespace_of(&scope.project),
         scope,
@@ -437,5 +447,5 @@ fn remember(scope: Scope, memory: NewMemory) -> Command {
         turns: Vec::new(),
         memories: vec![memory],
         links: Vec::new(),
-    }))
+    })))
 }

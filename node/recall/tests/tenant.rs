@@ -10,7 +10,9 @@ use waggle_domain::base::kind::{Confidence, Kind, Origin, Role};
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::{Millis, Stamp};
 use waggle_domain::graph::memory::{Vector, VectorDraft};
-use waggle_domain::state::command::{Command, Entry, NewEvidence, NewMemory, NewSpan, NewTurn, Remember};
+use waggle_domain::state::command::{
+    Command, Entry, NewEvidence, NewMemory, NewSpan, NewTurn, Remember, ShardCommand, TenantCommand,
+};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::model::Model;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -77,7 +79,7 @@ impl Tenant {
             embeds: true,
             author: "key:a",
         };
-        tenant.run(Command::ActivateFormat(FormatRange::SUPPORTED.highest));
+        tenant.run(ShardCommand::ActivateFormat(FormatRange::SUPPORTED.highest).into());
         tenant
     }
 
@@ -153,7 +155,7 @@ impl Tenant {
             memories,
             links: Vec::new(),
         };
-        self.run(Command::Remember(Box::new(command)));
+        self.run(TenantCommand::Remember(Box::new(command)).into());
     }
 
     pub(crate) fn store(&mut self, content: &str) {

@@ -11,7 +11,7 @@ use waggle_domain::base::id::{Principal, RequestId, TenantId};
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::governance::permissions::{Permissions, Right};
 use waggle_domain::governance::projects::Membership;
-use waggle_domain::state::command::{Command, Request};
+use waggle_domain::state::command::{Command, Request, ShardCommand, TenantCommand};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::CallContext;
@@ -337,16 +337,16 @@ impl Call {
         let without_effect = Proposal {
             principal: self.principal.clone(),
             request: None,
-            command: Command::ExpireRequests {
+            command: Command::Shard(ShardCommand::ExpireRequests {
                 before: waggle_domain::base::time::Millis(0),
-            },
+            }),
         };
         self.engine.propose(self.shard, without_effect, self.time_max()).await?;
         Ok(())
     }
 
     /// Proposes a command that adds data; refused while the disk is below its reserve.
-    pub(crate) async fn propose(&self, command: Command) -> Result<Written, CallError> {
+    pub(crate) async fn propose(&self, command: TenantCommand) -> Result<Written, CallError> {
         // Whoever does not lead says who does, whatever its own disk is like.
         if self.engine.shard(self.shard)?.leads() && self.engine.has_no_room(self.shard) {
             return Err(CallError::storage_full(
@@ -358,7 +358,7 @@ impl Call {
     }
 
     /// Proposes a command that frees data: deletions work on a full disk, too.
-    pub(crate) async fn propose_always(&self, command: Command) -> Result<Written, CallError> {
+    pub(crate) async fn propose_always(&self, command: TenantCommand) -> Result<Written, CallError> {
         // What is proposed stays in memory until it is on the disk, also when its caller has given up.
         if self.engine.shard(self.shard)?.leads() && leader_eligibility::is_disk_stalled(&self.engine) {
             return Err(CallError::unavailable(
@@ -379,7 +379,7 @@ impl Call {
         let proposal = Proposal {
             principal: self.principal.clone(),
             request: self.request.clone(),
-            command,
+            command: command.into(),
         };
         let proposed = self.engine.propose(self.shard, proposal, self.time_max()).await?;
         match proposed.outcome {

@@ -13,15 +13,15 @@ pub(crate) mod redaction;
 pub(crate) mod review;
 pub(crate) mod viewer;
 
-use waggle_domain::state::command::{Command, NewMemory};
+use waggle_domain::state::command::{NewMemory, TenantCommand};
 
 /// The memories that a caller's command stores.
-fn new_memories(command: &mut Command) -> &mut [NewMemory] {
+fn new_memories(command: &mut TenantCommand) -> &mut [NewMemory] {
     match command {
-        Command::Remember(remember) => &mut remember.memories,
-        Command::RememberLinked(linked) => &mut linked.remember.memories,
-        Command::RememberMessages(messages) => &mut messages.remember.memories,
-        Command::ChangeSections(change) => &mut change.remember.memories,
+        TenantCommand::Remember(remember) => &mut remember.memories,
+        TenantCommand::RememberLinked(linked) => &mut linked.remember.memories,
+        TenantCommand::RememberMessages(messages) => &mut messages.remember.memories,
+        TenantCommand::ChangeSections(change) => &mut change.remember.memories,
         _ => &mut [],
     }
 }

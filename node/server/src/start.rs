@@ -16,7 +16,7 @@ use waggle_config::runtime::tasks::{Reason, Tasks};
 use waggle_domain::base::id::Principal;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::{NodeInfo, NodeState, Placement, Replica, ShardId, ShardPlacement};
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{ClusterCommand, Command};
 use waggle_domain::state::tables::typed;
 use waggle_recall::cache::IndexCache;
 use waggle_recall::encoder::DIMENSIONS;
@@ -347,7 +347,7 @@ async fn init_cluster(shards: &Shards, placement: &Placement) -> Result<(), Star
     let proposal = Proposal {
         principal: Principal("system".to_owned()),
         request: None,
-        command: Command::InitCluster(placement.clone()),
+        command: Command::Cluster(ClusterCommand::InitCluster(placement.clone())),
     };
     let proposed = meta
         .propose(proposal, Duration::from_secs(30))

@@ -7,8 +7,9 @@ use waggle_domain::cluster::meta::{ApiKey, JoinToken, KeyId, Placement, Tenant};
 use waggle_domain::governance::approval::Review;
 use waggle_domain::state::clear::Clear;
 use waggle_domain::state::command::{
-    AttachVectors, Canonicalize, Command, Entry, JoinNode, LateVector, NewEvidence, NewLink, NewMemory, NewSpan,
-    NewTurn, NoteUse, Remember, Request, ResolveConflict, SimilarMemory, StoreLink, UpdateLink, UpdateMemory,
+    AttachVectors, Canonicalize, ClusterCommand, Command, Entry, JoinNode, LateVector, NewEvidence, NewLink, NewMemory,
+    NewSpan, NewTurn, NoteUse, Remember, Request, ResolveConflict, ShardCommand, SimilarMemory, StoreLink,
+    TenantCommand, UpdateLink, UpdateMemory,
 };
 use waggle_domain::state::handoff::{RememberMessages, StoreMessages};
 use waggle_domain::state::import::ImportRecords;
@@ -16,6 +17,7 @@ use waggle_domain::state::moving::MoveStep;
 
 use super::field::persisted;
 use super::generated as pb;
+use super::generated::entry::Command as Case;
 use super::malformed::{Malformed, bounded, id, need, tenant, texts};
 use super::message::{Persisted, from_messages, needed, optional, to_messages};
 
@@ -54,79 +56,32 @@ impl Persisted for Entry {
     }
 }
 
-fn command_to_message(command: &Command) -> pb::entry::Command {
-    use pb::entry::Command as Case;
+fn command_to_message(command: &Command) -> Case {
     match command {
-        Command::Remember(remember) => Case::Remember(remember.to_message()),
-        Command::RememberLinked(linked) => Case::RememberLinked(linked.to_message()),
-        Command::Curate(curate) => Case::Curate(curate.to_message()),
-        Command::CurateNotes(curate) => Case::CurateNotes(curate.to_message()),
-        Command::ChangeSections(change) => Case::ChangeSections(change.to_message()),
-        Command::Forget(forget) => Case::Forget(forget.to_message()),
-        Command::Recovery(recovery) => Case::Recovery(recovery.to_message()),
-        Command::ChangeSignIn(change) => Case::ChangeSignIn(change.to_message()),
-        Command::ChangePeople(people) => Case::ChangePeople(people.to_message()),
-        Command::Reviewed(review, command) => Case::Reviewed(Box::new(pb::Reviewed {
-            required: *review == Review::Required,
-            inner: Some(Box::new(pb::Entry {
-                command: Some(command_to_message(command)),
-                ..pb::Entry::default()
-            })),
-        })),
-        Command::UndoCuration(undo) => Case::UndoCuration(undo.to_message()),
-        Command::DeleteTenant(tenant) => Case::DeleteTenant(tenant.to_string()),
-        Command::UpdateMemory(update) => Case::UpdateMemory(update.to_message()),
-        Command::DeleteMemory {
-            tenant,
-            id,
-            expected_version,
-        } => Case::DeleteMemory(pb::DeleteMemory {
-            tenant: tenant.as_str().to_owned(),
-            id: id.bytes().to_vec(),
-            expected_version: *expected_version,
-        }),
-        Command::DeleteLink {
-            tenant,
-            id,
-            expected_version,
-        } => Case::DeleteLink(pb::DeleteLink {
-            tenant: tenant.as_str().to_owned(),
-            id: id.bytes().to_vec(),
-            expected_version: *expected_version,
-        }),
-        Command::UpdateLink(update) => Case::UpdateLink(update.to_message()),
-        Command::StoreLink(store) => Case::StoreLink(store.to_message()),
-        Command::ResolveConflict(resolve) => Case::ResolveConflict(resolve.to_message()),
-        Command::AttachVectors(attach) => Case::AttachVectors(attach.to_message()),
-        Command::ImportRecords(import) => Case::ImportRecords(import.to_message()),
-        Command::Canonicalize(merge) => Case::Canonicalize(merge.to_message()),
-        Command::Decide(decide) => Case::Decide(decide.to_message()),
-        Command::Clear(clear) => Case::Clear(clear.to_message()),
-        Command::Audit(audit) => Case::Audit(audit.to_message()),
-        Command::Erasure(erasure) => Case::Erasure(erasure.to_message()),
-        Command::ExpireRequests { before } => Case::ExpireRequests(pb::ExpireRequests { before: before.0 }),
-        Command::InitCluster(placement) => Case::InitCluster(placement.to_message()),
-        Command::ChangePlacement(placement) => Case::ChangePlacement(placement.to_message()),
-        Command::CreateJoinToken(token) => Case::CreateJoinToken(token.to_message()),
-        Command::JoinNode(join) => Case::JoinNode(join.to_message()),
-        Command::MoveStep(step) => Case::MoveStep(step.to_message()),
-        Command::SplitAlias(split) => Case::SplitAlias(split.to_message()),
-        Command::RequeueVectors(requeue) => Case::RequeueVectors(requeue.to_message()),
-        Command::NoteUse(used) => Case::NoteUse(used.to_message()),
-        Command::CreateTenant(tenant) => Case::CreateTenant(tenant.to_message()),
-        Command::SetSites(sites) => Case::SetSites(sites.to_message()),
-        Command::SetPolicy(tenant, policy) => Case::SetPolicy(super::policy::of_tenant(tenant, policy)),
-        Command::InstallPolicy(tenant, policy) => Case::InstallPolicy(super::policy::of_tenant(tenant, policy)),
-        Command::Federate(command) => Case::Federate(command.to_message()),
-        Command::SetClusterPolicy(policy) => Case::SetClusterPolicy(policy.to_message()),
-        Command::ChangeTurns(command) => Case::ChangeTurns(command.to_message()),
-        Command::ActivateFormat(version) => Case::ActivateFormat(version.0),
-        Command::CreateKey(key) => Case::CreateKey(key.to_message()),
-        Command::RevokeKey { id, of_tenant } => Case::RevokeKey(pb::RevokeKey {
+        Command::Cluster(command) => of_cluster(command),
+        Command::Shard(command) => of_shard(command),
+        Command::Tenant(command) => of_tenant(command),
+    }
+}
+
+fn of_cluster(command: &ClusterCommand) -> Case {
+    match command {
+        ClusterCommand::ChangeSignIn(change) => Case::ChangeSignIn(change.to_message()),
+        ClusterCommand::ChangePeople(people) => Case::ChangePeople(people.to_message()),
+        ClusterCommand::DeleteTenant(tenant) => Case::DeleteTenant(tenant.to_string()),
+        ClusterCommand::InitCluster(placement) => Case::InitCluster(placement.to_message()),
+        ClusterCommand::ChangePlacement(placement) => Case::ChangePlacement(placement.to_message()),
+        ClusterCommand::CreateJoinToken(token) => Case::CreateJoinToken(token.to_message()),
+        ClusterCommand::JoinNode(join) => Case::JoinNode(join.to_message()),
+        ClusterCommand::CreateTenant(tenant) => Case::CreateTenant(tenant.to_message()),
+        ClusterCommand::SetSites(sites) => Case::SetSites(sites.to_message()),
+        ClusterCommand::SetPolicy(tenant, policy) => Case::SetPolicy(super::policy::of_tenant(tenant, policy)),
+        ClusterCommand::CreateKey(key) => Case::CreateKey(key.to_message()),
+        ClusterCommand::RevokeKey { id, of_tenant } => Case::RevokeKey(pb::RevokeKey {
             id: id.0.clone(),
             of_tenant: of_tenant.as_ref().map(|tenant| tenant.as_str().to_owned()),
         }),
-        Command::RotateKey {
+        ClusterCommand::RotateKey {
             new,
             old,
             old_expires_at,
@@ -135,92 +90,165 @@ fn command_to_message(command: &Command) -> pb::entry::Command {
             old_id: old.0.clone(),
             old_expires_at: old_expires_at.0,
         }),
-        Command::StoreMessages(store) => Case::StoreMessages(store.to_message()),
-        Command::RememberMessages(remember) => Case::RememberMessages(remember.to_message()),
     }
 }
 
-fn command_from_message(case: pb::entry::Command) -> Result<Command, Malformed> {
-    use pb::entry::Command as Case;
+fn of_shard(command: &ShardCommand) -> Case {
+    match command {
+        ShardCommand::Audit(audit) => Case::Audit(audit.to_message()),
+        ShardCommand::ExpireRequests { before } => Case::ExpireRequests(pb::ExpireRequests { before: before.0 }),
+        ShardCommand::MoveStep(step) => Case::MoveStep(step.to_message()),
+        ShardCommand::SetClusterPolicy(policy) => Case::SetClusterPolicy(policy.to_message()),
+        ShardCommand::ActivateFormat(version) => Case::ActivateFormat(version.0),
+    }
+}
+
+fn of_tenant(command: &TenantCommand) -> Case {
+    match command {
+        TenantCommand::Remember(remember) => Case::Remember(remember.to_message()),
+        TenantCommand::RememberLinked(linked) => Case::RememberLinked(linked.to_message()),
+        TenantCommand::Curate(curate) => Case::Curate(curate.to_message()),
+        TenantCommand::CurateNotes(curate) => Case::CurateNotes(curate.to_message()),
+        TenantCommand::ChangeSections(change) => Case::ChangeSections(change.to_message()),
+        TenantCommand::Forget(forget) => Case::Forget(forget.to_message()),
+        TenantCommand::Recovery(recovery) => Case::Recovery(recovery.to_message()),
+        TenantCommand::Reviewed(review, command) => Case::Reviewed(Box::new(pb::Reviewed {
+            required: *review == Review::Required,
+            inner: Some(Box::new(pb::Entry {
+                command: Some(of_tenant(command)),
+                ..pb::Entry::default()
+            })),
+        })),
+        TenantCommand::UndoCuration(undo) => Case::UndoCuration(undo.to_message()),
+        TenantCommand::UpdateMemory(update) => Case::UpdateMemory(update.to_message()),
+        TenantCommand::DeleteMemory {
+            tenant,
+            id,
+            expected_version,
+        } => Case::DeleteMemory(pb::DeleteMemory {
+            tenant: tenant.as_str().to_owned(),
+            id: id.bytes().to_vec(),
+            expected_version: *expected_version,
+        }),
+        TenantCommand::DeleteLink {
+            tenant,
+            id,
+            expected_version,
+        } => Case::DeleteLink(pb::DeleteLink {
+            tenant: tenant.as_str().to_owned(),
+            id: id.bytes().to_vec(),
+            expected_version: *expected_version,
+        }),
+        TenantCommand::UpdateLink(update) => Case::UpdateLink(update.to_message()),
+        TenantCommand::StoreLink(store) => Case::StoreLink(store.to_message()),
+        TenantCommand::ResolveConflict(resolve) => Case::ResolveConflict(resolve.to_message()),
+        TenantCommand::AttachVectors(attach) => Case::AttachVectors(attach.to_message()),
+        TenantCommand::ImportRecords(import) => Case::ImportRecords(import.to_message()),
+        TenantCommand::Canonicalize(merge) => Case::Canonicalize(merge.to_message()),
+        TenantCommand::Decide(decide) => Case::Decide(decide.to_message()),
+        TenantCommand::Clear(clear) => Case::Clear(clear.to_message()),
+        TenantCommand::Erasure(erasure) => Case::Erasure(erasure.to_message()),
+        TenantCommand::SplitAlias(split) => Case::SplitAlias(split.to_message()),
+        TenantCommand::RequeueVectors(requeue) => Case::RequeueVectors(requeue.to_message()),
+        TenantCommand::NoteUse(used) => Case::NoteUse(used.to_message()),
+        TenantCommand::InstallPolicy(tenant, policy) => Case::InstallPolicy(super::policy::of_tenant(tenant, policy)),
+        TenantCommand::Federate(command) => Case::Federate(command.to_message()),
+        TenantCommand::ChangeTurns(command) => Case::ChangeTurns(command.to_message()),
+        TenantCommand::StoreMessages(store) => Case::StoreMessages(store.to_message()),
+        TenantCommand::RememberMessages(remember) => Case::RememberMessages(remember.to_message()),
+    }
+}
+
+fn command_from_message(case: Case) -> Result<Command, Malformed> {
     Ok(match case {
-        Case::Remember(m) => Command::Remember(Box::new(Remember::from_message(m)?)),
-        Case::Curate(m) => Command::Curate(Box::new(Persisted::from_message(m)?)),
-        Case::CurateNotes(m) => Command::CurateNotes(Box::new(Persisted::from_message(m)?)),
-        Case::ChangeSections(m) => Command::ChangeSections(Box::new(Persisted::from_message(m)?)),
-        Case::Forget(m) => Command::Forget(Box::new(Persisted::from_message(m)?)),
-        Case::Recovery(m) => Command::Recovery(Box::new(Persisted::from_message(m)?)),
-        Case::ChangeSignIn(m) => Command::ChangeSignIn(Box::new(Persisted::from_message(m)?)),
-        Case::ChangePeople(m) => Command::ChangePeople(Box::new(Persisted::from_message(m)?)),
-        Case::Reviewed(m) => {
-            // These two contain commands themselves, and would nest without limit.
-            let inner = m
-                .inner
-                .and_then(|inner| inner.command)
-                .filter(|inner| !matches!(inner, Case::Reviewed(_) | Case::MoveStep(_)));
-            let review = if m.required { Review::Required } else { Review::Waived };
-            Command::Reviewed(
-                review,
-                Box::new(command_from_message(need("reviewed.command", inner)?)?),
-            )
-        }
-        Case::UndoCuration(m) => Command::UndoCuration(Box::new(Persisted::from_message(m)?)),
-        Case::RememberLinked(m) => Command::RememberLinked(Box::new(Persisted::from_message(m)?)),
-        Case::DeleteTenant(id) => Command::DeleteTenant(tenant("delete_tenant", &id)?),
-        Case::UpdateMemory(m) => Command::UpdateMemory(Box::new(UpdateMemory::from_message(m)?)),
-        Case::DeleteMemory(m) => Command::DeleteMemory {
+        Case::Remember(m) => TenantCommand::Remember(Box::new(Remember::from_message(m)?)).into(),
+        Case::Curate(m) => TenantCommand::Curate(Box::new(Persisted::from_message(m)?)).into(),
+        Case::CurateNotes(m) => TenantCommand::CurateNotes(Box::new(Persisted::from_message(m)?)).into(),
+        Case::ChangeSections(m) => TenantCommand::ChangeSections(Box::new(Persisted::from_message(m)?)).into(),
+        Case::Forget(m) => TenantCommand::Forget(Box::new(Persisted::from_message(m)?)).into(),
+        Case::Recovery(m) => TenantCommand::Recovery(Box::new(Persisted::from_message(m)?)).into(),
+        Case::ChangeSignIn(m) => ClusterCommand::ChangeSignIn(Box::new(Persisted::from_message(m)?)).into(),
+        Case::ChangePeople(m) => ClusterCommand::ChangePeople(Box::new(Persisted::from_message(m)?)).into(),
+        Case::Reviewed(m) => reviewed_from_message(*m)?.into(),
+        Case::UndoCuration(m) => TenantCommand::UndoCuration(Box::new(Persisted::from_message(m)?)).into(),
+        Case::RememberLinked(m) => TenantCommand::RememberLinked(Box::new(Persisted::from_message(m)?)).into(),
+        Case::DeleteTenant(id) => ClusterCommand::DeleteTenant(tenant("delete_tenant", &id)?).into(),
+        Case::UpdateMemory(m) => TenantCommand::UpdateMemory(Box::new(UpdateMemory::from_message(m)?)).into(),
+        Case::DeleteMemory(m) => TenantCommand::DeleteMemory {
             tenant: tenant("delete.tenant", &m.tenant)?,
             id: id("delete.id", &m.id, MemoryId::from_bytes)?,
             expected_version: m.expected_version,
-        },
-        Case::DeleteLink(m) => Command::DeleteLink {
+        }
+        .into(),
+        Case::DeleteLink(m) => TenantCommand::DeleteLink {
             tenant: tenant("delete_link.tenant", &m.tenant)?,
             id: id("delete_link.id", &m.id, LinkId::from_bytes)?,
             expected_version: m.expected_version,
-        },
-        Case::UpdateLink(m) => Command::UpdateLink(UpdateLink::from_message(m)?),
-        Case::StoreLink(m) => Command::StoreLink(StoreLink::from_message(m)?),
-        Case::ResolveConflict(m) => Command::ResolveConflict(ResolveConflict::from_message(m)?),
-        Case::AttachVectors(m) => Command::AttachVectors(AttachVectors::from_message(m)?),
-        Case::ImportRecords(m) => Command::ImportRecords(Box::new(ImportRecords::from_message(m)?)),
-        Case::Canonicalize(m) => Command::Canonicalize(Canonicalize::from_message(m)?),
-        Case::Decide(m) => Command::Decide(Persisted::from_message(m)?),
-        Case::Clear(m) => Command::Clear(Clear::from_message(m)?),
-        Case::Audit(m) => Command::Audit(Box::new(Persisted::from_message(m)?)),
-        Case::Erasure(m) => Command::Erasure(Box::new(Persisted::from_message(m)?)),
-        Case::ExpireRequests(m) => Command::ExpireRequests {
-            before: Millis(m.before),
-        },
-        Case::InitCluster(m) => Command::InitCluster(Placement::from_message(m)?),
-        Case::ChangePlacement(m) => Command::ChangePlacement(Placement::from_message(m)?),
-        Case::CreateJoinToken(m) => Command::CreateJoinToken(JoinToken::from_message(m)?),
-        Case::JoinNode(m) => Command::JoinNode(Box::new(JoinNode::from_message(m)?)),
-        Case::MoveStep(m) => Command::MoveStep(Box::new(MoveStep::from_message(m)?)),
-        Case::SplitAlias(m) => Command::SplitAlias(Box::new(Persisted::from_message(m)?)),
-        Case::RequeueVectors(m) => Command::RequeueVectors(Persisted::from_message(m)?),
-        Case::NoteUse(m) => Command::NoteUse(NoteUse::from_message(m)?),
-        Case::CreateTenant(m) => Command::CreateTenant(Tenant::from_message(m)?),
-        Case::SetSites(m) => Command::SetSites(Persisted::from_message(m)?),
-        Case::SetPolicy(m) => Command::SetPolicy(tenant("policy.tenant", &m.tenant)?, needed("policy", m.policy)?),
-        Case::InstallPolicy(m) => {
-            Command::InstallPolicy(tenant("policy.tenant", &m.tenant)?, needed("policy", m.policy)?)
         }
-        Case::Federate(m) => Command::Federate(Box::new(Persisted::from_message(m)?)),
-        Case::SetClusterPolicy(m) => Command::SetClusterPolicy(Persisted::from_message(m)?),
-        Case::ChangeTurns(m) => Command::ChangeTurns(Box::new(Persisted::from_message(m)?)),
-        Case::ActivateFormat(version) => Command::ActivateFormat(FormatVersion(version)),
-        Case::CreateKey(m) => Command::CreateKey(ApiKey::from_message(m)?),
-        Case::RevokeKey(m) => Command::RevokeKey {
+        .into(),
+        Case::UpdateLink(m) => TenantCommand::UpdateLink(UpdateLink::from_message(m)?).into(),
+        Case::StoreLink(m) => TenantCommand::StoreLink(StoreLink::from_message(m)?).into(),
+        Case::ResolveConflict(m) => TenantCommand::ResolveConflict(ResolveConflict::from_message(m)?).into(),
+        Case::AttachVectors(m) => TenantCommand::AttachVectors(AttachVectors::from_message(m)?).into(),
+        Case::ImportRecords(m) => TenantCommand::ImportRecords(Box::new(ImportRecords::from_message(m)?)).into(),
+        Case::Canonicalize(m) => TenantCommand::Canonicalize(Canonicalize::from_message(m)?).into(),
+        Case::Decide(m) => TenantCommand::Decide(Persisted::from_message(m)?).into(),
+        Case::Clear(m) => TenantCommand::Clear(Clear::from_message(m)?).into(),
+        Case::Audit(m) => ShardCommand::Audit(Box::new(Persisted::from_message(m)?)).into(),
+        Case::Erasure(m) => TenantCommand::Erasure(Box::new(Persisted::from_message(m)?)).into(),
+        Case::ExpireRequests(m) => ShardCommand::ExpireRequests {
+            before: Millis(m.before),
+        }
+        .into(),
+        Case::InitCluster(m) => ClusterCommand::InitCluster(Placement::from_message(m)?).into(),
+        Case::ChangePlacement(m) => ClusterCommand::ChangePlacement(Placement::from_message(m)?).into(),
+        Case::CreateJoinToken(m) => ClusterCommand::CreateJoinToken(JoinToken::from_message(m)?).into(),
+        Case::JoinNode(m) => ClusterCommand::JoinNode(Box::new(JoinNode::from_message(m)?)).into(),
+        Case::MoveStep(m) => ShardCommand::MoveStep(Box::new(MoveStep::from_message(m)?)).into(),
+        Case::SplitAlias(m) => TenantCommand::SplitAlias(Box::new(Persisted::from_message(m)?)).into(),
+        Case::RequeueVectors(m) => TenantCommand::RequeueVectors(Persisted::from_message(m)?).into(),
+        Case::NoteUse(m) => TenantCommand::NoteUse(NoteUse::from_message(m)?).into(),
+        Case::CreateTenant(m) => ClusterCommand::CreateTenant(Tenant::from_message(m)?).into(),
+        Case::SetSites(m) => ClusterCommand::SetSites(Persisted::from_message(m)?).into(),
+        Case::SetPolicy(m) => {
+            ClusterCommand::SetPolicy(tenant("policy.tenant", &m.tenant)?, needed("policy", m.policy)?).into()
+        }
+        Case::InstallPolicy(m) => {
+            TenantCommand::InstallPolicy(tenant("policy.tenant", &m.tenant)?, needed("policy", m.policy)?).into()
+        }
+        Case::Federate(m) => TenantCommand::Federate(Box::new(Persisted::from_message(m)?)).into(),
+        Case::SetClusterPolicy(m) => ShardCommand::SetClusterPolicy(Persisted::from_message(m)?).into(),
+        Case::ChangeTurns(m) => TenantCommand::ChangeTurns(Box::new(Persisted::from_message(m)?)).into(),
+        Case::ActivateFormat(version) => ShardCommand::ActivateFormat(FormatVersion(version)).into(),
+        Case::CreateKey(m) => ClusterCommand::CreateKey(ApiKey::from_message(m)?).into(),
+        Case::RevokeKey(m) => ClusterCommand::RevokeKey {
             id: KeyId(m.id),
             of_tenant: m.of_tenant.map(|text| tenant("revoke.of_tenant", &text)).transpose()?,
-        },
-        Case::RotateKey(m) => Command::RotateKey {
+        }
+        .into(),
+        Case::RotateKey(m) => ClusterCommand::RotateKey {
             new: needed("rotate.successor", m.successor)?,
             old: KeyId(m.old_id),
             old_expires_at: Millis(m.old_expires_at),
-        },
-        Case::StoreMessages(m) => Command::StoreMessages(Box::new(StoreMessages::from_message(m)?)),
-        Case::RememberMessages(m) => Command::RememberMessages(Box::new(RememberMessages::from_message(m)?)),
+        }
+        .into(),
+        Case::StoreMessages(m) => TenantCommand::StoreMessages(Box::new(StoreMessages::from_message(m)?)).into(),
+        Case::RememberMessages(m) => {
+            TenantCommand::RememberMessages(Box::new(RememberMessages::from_message(m)?)).into()
+        }
     })
+}
+
+fn reviewed_from_message(m: pb::Reviewed) -> Result<TenantCommand, Malformed> {
+    let review = if m.required { Review::Required } else { Review::Waived };
+    let inner = m.inner.and_then(|inner| inner.command);
+    // These two contain commands themselves, and would nest without limit.
+    let inner = inner.filter(|inner| !matches!(inner, Case::Reviewed(_) | Case::MoveStep(_)));
+    let command = match inner.map(command_from_message).transpose()? {
+        Some(Command::Tenant(command)) => Some(Box::new(command)),
+        _ => None,
+    };
+    Ok(TenantCommand::Reviewed(review, need("reviewed.command", command)?))
 }
 
 persisted!(Remember as pb::Remember, "remember" { tenant, scope, namespace, origin, pair, turns, memories, links });

@@ -6,8 +6,9 @@ use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::cluster::meta::KeyId;
 use waggle_domain::state::clear::{Clear, ClearPhase, ClearPoint, ClearTarget};
 use waggle_domain::state::command::{
-    AttachVectors, Canonicalize, Command, Entry, JoinNode, LateVector, NewEvidence, NewLink, NewMemory, NewSpan,
-    NewTurn, NoteUse, Remember, Request, ResolveConflict, SimilarMemory, StoreLink, UpdateLink, UpdateMemory,
+    AttachVectors, Canonicalize, ClusterCommand, Command, Entry, JoinNode, LateVector, NewEvidence, NewLink, NewMemory,
+    NewSpan, NewTurn, NoteUse, Remember, Request, ResolveConflict, ShardCommand, SimilarMemory, StoreLink,
+    TenantCommand, UpdateLink, UpdateMemory,
 };
 use waggle_domain::state::handoff::{NewMessage, RememberMessages, StoreMessages};
 
@@ -54,7 +55,7 @@ impl Draw {
     pub fn command(&mut self, number: usize) -> Command {
         match number {
             FORMAT_2.. => self.format_2_command(number - FORMAT_2),
-            REMEMBER => Command::Remember(Box::new(Remember {
+            REMEMBER => Command::Tenant(TenantCommand::Remember(Box::new(Remember {
                 tenant: self.tenant(),
                 scope: self.scope(),
                 namespace: self.text(),
@@ -63,8 +64,8 @@ impl Draw {
                 turns: self.list(Self::new_turn),
                 memories: self.list(Self::new_memory),
                 links: self.list(Self::new_link),
-            })),
-            1 => Command::UpdateMemory(Box::new(UpdateMemory {
+            }))),
+            1 => Command::Tenant(TenantCommand::UpdateMemory(Box::new(UpdateMemory {
                 tenant: self.tenant(),
                 id: self.memory_id(),
                 expected_version: self.maybe(Self::u32),
@@ -79,97 +80,97 @@ impl Draw {
                 vector: self.maybe(Self::vector_draft),
                 note: self.text(),
                 metadata: self.maybe(Self::text),
-            })),
-            2 => Command::DeleteMemory {
+            }))),
+            2 => Command::Tenant(TenantCommand::DeleteMemory {
                 tenant: self.tenant(),
                 id: self.memory_id(),
                 expected_version: self.unless_near(Self::u32),
-            },
-            3 => Command::StoreLink(StoreLink {
+            }),
+            3 => Command::Tenant(TenantCommand::StoreLink(StoreLink {
                 tenant: self.tenant(),
                 id: LinkId::from_bytes(self.new_id(Sort::Link)),
                 source: self.memory_id(),
                 target: self.memory_id(),
                 relationship: self.pick(Relationship::ALL),
                 weight_thousandths: self.u32(),
-            }),
-            4 => Command::ResolveConflict(ResolveConflict {
+            })),
+            4 => Command::Tenant(TenantCommand::ResolveConflict(ResolveConflict {
                 tenant: self.tenant(),
                 link: self.link_id(),
                 winner: self.maybe(Self::memory_id),
                 note: self.text(),
                 valid_to: self.maybe(Self::time),
-            }),
-            5 => Command::AttachVectors(AttachVectors {
+            })),
+            5 => Command::Tenant(TenantCommand::AttachVectors(AttachVectors {
                 tenant: self.tenant(),
                 items: self.list(|draw| LateVector {
                     item: draw.item(),
                     text_version: draw.u32(),
                     vector: draw.maybe(Self::vector),
                 }),
-            }),
-            6 => Command::ExpireRequests { before: self.time() },
-            7 => Command::InitCluster(self.placement()),
-            8 => Command::CreateTenant(self.tenant_info()),
-            9 => Command::CreateKey(self.api_key()),
-            10 => Command::RevokeKey {
+            })),
+            6 => Command::Shard(ShardCommand::ExpireRequests { before: self.time() }),
+            7 => Command::Cluster(ClusterCommand::InitCluster(self.placement())),
+            8 => Command::Cluster(ClusterCommand::CreateTenant(self.tenant_info())),
+            9 => Command::Cluster(ClusterCommand::CreateKey(self.api_key())),
+            10 => Command::Cluster(ClusterCommand::RevokeKey {
                 id: KeyId(self.text()),
                 of_tenant: self.maybe(Self::tenant),
-            },
-            11 => Command::ImportRecords(Box::new(self.import())),
-            12 => Command::DeleteLink {
+            }),
+            11 => Command::Tenant(TenantCommand::ImportRecords(Box::new(self.import()))),
+            12 => Command::Tenant(TenantCommand::DeleteLink {
                 tenant: self.tenant(),
                 id: self.link_id(),
                 expected_version: self.unless_near(Self::u32),
-            },
-            13 => Command::StoreMessages(Box::new(StoreMessages {
+            }),
+            13 => Command::Tenant(TenantCommand::StoreMessages(Box::new(StoreMessages {
                 tenant: self.tenant(),
                 scope: self.scope(),
                 namespace: self.text(),
                 messages: self.list(Self::new_message),
-            })),
-            14 => Command::Canonicalize(Canonicalize {
+            }))),
+            14 => Command::Tenant(TenantCommand::Canonicalize(Canonicalize {
                 tenant: self.tenant(),
                 memories: self.list(Self::memory_id),
                 canonical: self.memory_id(),
-            }),
-            15 => Command::Clear(Clear {
+            })),
+            15 => Command::Tenant(TenantCommand::Clear(Clear {
                 tenant: self.tenant(),
                 target: self.clear_target(),
                 from: self.unless_near(Self::clear_point),
                 rows_max: self.u32(),
-            }),
-            17 => Command::ChangePlacement(self.placement()),
-            18 => Command::CreateJoinToken(self.join_token()),
-            FIRST_STEP.. => Command::MoveStep(Box::new(self.move_step(number - FIRST_STEP))),
-            21 => Command::UpdateLink(UpdateLink {
+            })),
+            17 => Command::Cluster(ClusterCommand::ChangePlacement(self.placement())),
+            18 => Command::Cluster(ClusterCommand::CreateJoinToken(self.join_token())),
+            FIRST_STEP.. => Command::Shard(ShardCommand::MoveStep(Box::new(self.move_step(number - FIRST_STEP)))),
+            21 => Command::Tenant(TenantCommand::UpdateLink(UpdateLink {
                 tenant: self.tenant(),
                 id: self.link_id(),
                 expected_version: self.unless_near(Self::u32),
                 weight_thousandths: self.u32(),
-            }),
-            20 => Command::NoteUse(NoteUse {
+            })),
+            20 => Command::Tenant(TenantCommand::NoteUse(NoteUse {
                 tenant: self.tenant(),
                 day: self.time(),
                 memories: self.list(Self::memory_id),
-            }),
-            19 => Command::JoinNode(Box::new(JoinNode {
+            })),
+            19 => Command::Cluster(ClusterCommand::JoinNode(Box::new(JoinNode {
                 node: self.node_info(),
                 token: KeyId(self.text()),
                 secret_hash: self.bytes::<32>().to_vec(),
-            })),
+            }))),
             _ => {
                 let turns = self.list(Self::turn_id);
-                let Command::Remember(mut remember) = self.command(REMEMBER) else {
+                let Command::Tenant(TenantCommand::Remember(mut remember)) = self.command(REMEMBER) else {
                     unreachable!("the first command is Remember")
                 };
                 if self.near {
                     remember.turns.clear();
                 }
-                Command::RememberMessages(Box::new(RememberMessages {
+                Command::Tenant(TenantCommand::RememberMessages(Box::new(RememberMessages {
                     turns,
                     remember: *remember,
-                }))
+                })))
             }
         }
     }

@@ -3,7 +3,7 @@
 use waggle_domain::base::id::EvidenceId;
 use waggle_domain::governance::erasure::retention::{Retention, Run, RunStatus, Spared};
 use waggle_domain::governance::erasure::{Erasure, Step, Target};
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{Command, TenantCommand};
 
 use super::Draw;
 
@@ -39,10 +39,10 @@ impl Draw {
                 error: self.text(),
             },
         };
-        Command::Erasure(Box::new(Erasure {
+        Command::Tenant(TenantCommand::Erasure(Box::new(Erasure {
             tenant: self.tenant(),
             step,
-        }))
+        })))
     }
 
     pub(super) fn retention(&mut self) -> Retention {

@@ -8,7 +8,7 @@ use waggle_domain::federation::{
     Validity, Value,
 };
 use waggle_domain::governance::policy::{Pattern, Policy};
-use waggle_domain::state::command::{Command, SplitAlias};
+use waggle_domain::state::command::{ClusterCommand, Command, ShardCommand, SplitAlias, TenantCommand};
 use waggle_domain::state::federation_rows::{FederationRow, FeedState};
 
 use super::Draw;
@@ -189,21 +189,21 @@ impl Draw {
     }
 
     pub(super) fn federate(&mut self, action: fn(&mut Self) -> Action) -> Command {
-        Command::Federate(Box::new(Federate {
+        Command::Tenant(TenantCommand::Federate(Box::new(Federate {
             tenant: self.tenant(),
             site: self.site(),
             action: action(self),
-        }))
+        })))
     }
 
     pub(super) fn format_2_command(&mut self, number: usize) -> Command {
         let action = match number {
-            0 => return Command::ActivateFormat(FormatVersion::SECOND),
-            1 => return Command::SetSites(self.sites()),
-            2 => return Command::SetPolicy(self.tenant(), self.policy()),
-            3 => return Command::InstallPolicy(self.tenant(), self.policy()),
+            0 => return Command::Shard(ShardCommand::ActivateFormat(FormatVersion::SECOND)),
+            1 => return Command::Cluster(ClusterCommand::SetSites(self.sites())),
+            2 => return Command::Cluster(ClusterCommand::SetPolicy(self.tenant(), self.policy())),
+            3 => return Command::Tenant(TenantCommand::InstallPolicy(self.tenant(), self.policy())),
             4 => {
-                return Command::SplitAlias(Box::new(SplitAlias {
+                return Command::Tenant(TenantCommand::SplitAlias(Box::new(SplitAlias {
                     tenant: self.tenant(),
                     id: self.memory_id(),
                     alias: self.text(),
@@ -212,7 +212,7 @@ impl Draw {
                     statement: self.statement(),
                     rules_version: self.u32(),
                     evidence: self.list(Self::u32),
-                }));
+                })));
             }
             5 => Action::Scan,
             6 => Action::Acknowledge(self.u64()),
@@ -229,10 +229,10 @@ impl Draw {
                 refused: self.list(|draw| (draw.record_key(), draw.pick(&Refusal::ALL))),
             }),
         };
-        Command::Federate(Box::new(Federate {
+        Command::Tenant(TenantCommand::Federate(Box::new(Federate {
             tenant: self.tenant(),
             site: self.site(),
             action,
-        }))
+        })))
     }
 }

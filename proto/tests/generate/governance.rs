@@ -13,7 +13,9 @@ use waggle_domain::governance::erasure::{self, Erasure, Target};
 use waggle_domain::governance::permissions::Permissions;
 use waggle_domain::governance::policy::{Pattern, Policy};
 use waggle_domain::graph::transcript::storage::{Body, ChangeTurns, Totals, TranscriptRow, TurnChange, TurnLink};
-use waggle_domain::state::command::{Command, Entry, RememberLinked, RequeueVectors};
+use waggle_domain::state::command::{
+    ClusterCommand, Command, Entry, RememberLinked, RequeueVectors, ShardCommand, TenantCommand,
+};
 use waggle_domain::state::curation::{Curate, CurateNotes, CuratedLink, NoteChange, UndoCuration};
 use waggle_domain::state::federation_rows::FederationRow;
 use waggle_domain::state::outcome::{Outcome, Rejection};
@@ -32,24 +34,24 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
     }),
     ("federate_note_pull", |draw| draw.federate(Draw::note_pull)),
     ("erasure_mark_reviewed", |draw| {
-        Command::Erasure(Box::new(Erasure {
+        Command::Tenant(TenantCommand::Erasure(Box::new(Erasure {
             tenant: draw.tenant(),
             step: erasure::Step::MarkReviewed(draw.list(Draw::memory_id)),
-        }))
+        })))
     }),
     ("erasure_keep_texts", |draw| {
-        Command::Erasure(Box::new(Erasure {
+        Command::Tenant(TenantCommand::Erasure(Box::new(Erasure {
             tenant: draw.tenant(),
             step: erasure::Step::KeepTexts(draw.list(Draw::erased_text)),
-        }))
+        })))
     }),
     ("erasure_parts_on_record", |draw| {
         let mut parts = draw.erased_parts();
         parts.text = Some(draw.erased_text().id);
-        Command::Erasure(Box::new(Erasure {
+        Command::Tenant(TenantCommand::Erasure(Box::new(Erasure {
             tenant: draw.tenant(),
             step: erasure::Step::Remove(vec![Target::Parts(parts)]),
-        }))
+        })))
     }),
     ("forget_chat_came", |draw| {
         let mut forget = waggle_domain::state::forget::Forget::new(draw.tenant());
@@ -57,7 +59,7 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
             draw.u64(),
             waggle_domain::state::forget::WatchChange::ChatCame(draw.memory_id()),
         ));
-        Command::Forget(Box::new(forget))
+        Command::Tenant(TenantCommand::Forget(Box::new(forget)))
     }),
     ("federate_evict", |draw| {
         draw.federate(|draw| Action::Evict(draw.list(Draw::record_key)))
@@ -104,23 +106,25 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
     ("set_sites_removed", |draw| {
         let mut sites = draw.sites();
         sites.removed.clone_from(&sites.peers);
-        Command::SetSites(sites)
+        Command::Cluster(ClusterCommand::SetSites(sites))
     }),
     ("create_key_permissions", |draw| {
-        Command::CreateKey(draw.restricted_key())
+        Command::Cluster(ClusterCommand::CreateKey(draw.restricted_key()))
     }),
-    ("rotate_key", |draw| Command::RotateKey {
-        new: draw.restricted_key(),
-        old: KeyId(draw.text()),
-        old_expires_at: draw.time(),
+    ("rotate_key", |draw| {
+        Command::Cluster(ClusterCommand::RotateKey {
+            new: draw.restricted_key(),
+            old: KeyId(draw.text()),
+            old_expires_at: draw.time(),
+        })
     }),
     ("decide", |draw| {
-        Command::Decide(Decide {
+        Command::Tenant(TenantCommand::Decide(Decide {
             tenant: draw.tenant(),
             id: draw.u64(),
             approve: draw.flag(),
             note: draw.text(),
-        })
+        }))
     }),
     ("audit_append", |draw| {
         let step = Step::Append(draw.list(Draw::activity));
@@ -139,10 +143,10 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
         draw.audit(Chain::Control, step)
     }),
     ("requeue_vectors", |draw| {
-        Command::RequeueVectors(RequeueVectors {
+        Command::Tenant(TenantCommand::RequeueVectors(RequeueVectors {
             tenant: draw.tenant(),
             items: draw.list(Draw::item),
-        })
+        }))
     }),
     ("change_turns_compress", |draw| {
         let mut turns = draw.list(|draw| (draw.turn_id(), Some(draw.body())));
@@ -166,37 +170,39 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
         draw.change_turns(TurnChange::Link(links))
     }),
     ("set_cluster_policy", |draw| {
-        Command::SetClusterPolicy(draw.policy_with_texts())
+        Command::Shard(ShardCommand::SetClusterPolicy(draw.policy_with_texts()))
     }),
     ("change_turns_archive_expired", |draw| {
         let turns = draw.list(Draw::turn_id);
         draw.change_turns(TurnChange::ArchiveExpired(turns))
     }),
     ("remember_linked", |draw| {
-        let Command::Remember(remember) = draw.command(REMEMBER) else {
+        let Command::Tenant(TenantCommand::Remember(remember)) = draw.command(REMEMBER) else {
             unreachable!("the first command is Remember")
         };
-        Command::RememberLinked(Box::new(RememberLinked {
+        Command::Tenant(TenantCommand::RememberLinked(Box::new(RememberLinked {
             remember: *remember,
             supersedes: draw.list(|draw| (draw.memory_id(), draw.link_id())),
             turn_links: draw.list(Draw::turn_link),
-        }))
+        })))
     }),
-    ("delete_tenant", |draw| Command::DeleteTenant(draw.tenant())),
+    ("delete_tenant", |draw| {
+        Command::Cluster(ClusterCommand::DeleteTenant(draw.tenant()))
+    }),
     ("erasure_remove_merges", |draw| {
-        Command::Erasure(Box::new(Erasure {
+        Command::Tenant(TenantCommand::Erasure(Box::new(Erasure {
             tenant: draw.tenant(),
             step: erasure::Step::Remove(vec![
                 Target::Merges(draw.memory_id(), draw.list(Draw::u32)),
                 Target::EarlierDeletions,
             ]),
-        }))
+        })))
     }),
     ("curate", |draw| {
-        let Command::Remember(remember) = draw.command(REMEMBER) else {
+        let Command::Tenant(TenantCommand::Remember(remember)) = draw.command(REMEMBER) else {
             unreachable!("the first command is Remember")
         };
-        Command::Curate(Box::new(Curate {
+        Command::Tenant(TenantCommand::Curate(Box::new(Curate {
             remember: *remember,
             turns: draw.list(Draw::turn_id),
             progress: Some((draw.u32(), draw.u32())),
@@ -207,24 +213,24 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
                 relationship: Relationship::Updates,
             }),
             retired: draw.list(Draw::memory_id),
-        }))
+        })))
     }),
     ("undo_curation", |draw| {
-        Command::UndoCuration(Box::new(UndoCuration {
+        Command::Tenant(TenantCommand::UndoCuration(Box::new(UndoCuration {
             tenant: draw.tenant(),
             project: draw.text(),
             memories: draw.list(Draw::memory_id),
             sessions: draw.list(Draw::text),
-        }))
+        })))
     }),
     ("set_sites_rotated", |draw| {
         let mut sites = draw.sites();
         sites.first_key = draw.bytes::<2>().to_vec();
-        Command::SetSites(sites)
+        Command::Cluster(ClusterCommand::SetSites(sites))
     }),
     ("federate_merge_erased", |draw| {
         let mut command = draw.command(COMMANDS - 1);
-        if let Command::Federate(federate) = &mut command
+        if let Command::Tenant(TenantCommand::Federate(federate)) = &mut command
             && let Action::Merge(batch) = &mut federate.action
         {
             batch.records[0].erased = true;
@@ -232,7 +238,7 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
         command
     }),
     ("curate_notes", |draw| {
-        let Command::Remember(remember) = draw.command(REMEMBER) else {
+        let Command::Tenant(TenantCommand::Remember(remember)) = draw.command(REMEMBER) else {
             unreachable!("the first command is Remember")
         };
         let confirmations = remember
@@ -240,7 +246,7 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
             .iter()
             .map(|new| NoteChange::Confirm(new.evidence.clone()));
         let changes = confirmations.chain([NoteChange::Demote, NoteChange::Retire]);
-        Command::CurateNotes(Box::new(CurateNotes {
+        Command::Tenant(TenantCommand::CurateNotes(Box::new(CurateNotes {
             changes: changes.map(|change| (draw.memory_id(), change)).collect(),
             reworded: draw.list(Draw::link_id),
             curate: Curate {
@@ -250,7 +256,7 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
                 links: Vec::new(),
                 retired: Vec::new(),
             },
-        }))
+        })))
     }),
     ("people_add", |draw| draw.change_people(0)),
     ("people_edit", |draw| draw.change_people(1)),
@@ -261,7 +267,10 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
     ("people_note_use", |draw| draw.change_people(6)),
     ("reviewed", |draw| {
         let review = if draw.flag() { Review::Required } else { Review::Waived };
-        Command::Reviewed(review, Box::new(draw.command(REMEMBER)))
+        let Command::Tenant(inner) = draw.command(REMEMBER) else {
+            panic!("a write is a tenant's command")
+        };
+        Command::Tenant(TenantCommand::Reviewed(review, Box::new(inner)))
     }),
     ("erasure_remove_project_name", |draw| {
         let name = erasure::ProjectName {
@@ -269,10 +278,10 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
             tombstones: draw.list(Draw::memory_id),
             changes: draw.list(Draw::u64),
         };
-        Command::Erasure(Box::new(Erasure {
+        Command::Tenant(TenantCommand::Erasure(Box::new(Erasure {
             tenant: draw.tenant(),
             step: erasure::Step::Remove(vec![Target::ProjectName(name)]),
-        }))
+        })))
     }),
     ("change_sign_in", Draw::change_sign_in),
     ("erasure_remove_edits", Draw::erase_edits),
@@ -387,11 +396,11 @@ impl Draw {
     }
 
     fn audit(&mut self, chain: Chain, step: Step) -> Command {
-        Command::Audit(Box::new(Audit {
+        Command::Shard(ShardCommand::Audit(Box::new(Audit {
             tenant: self.tenant(),
             chain,
             step,
-        }))
+        })))
     }
 
     fn activity(&mut self) -> Activity {
@@ -426,10 +435,10 @@ impl Draw {
     }
 
     fn change_turns(&mut self, change: TurnChange) -> Command {
-        Command::ChangeTurns(Box::new(ChangeTurns {
+        Command::Tenant(TenantCommand::ChangeTurns(Box::new(ChangeTurns {
             tenant: self.tenant(),
             change,
-        }))
+        })))
     }
 
     fn body(&mut self) -> Body {

@@ -3,7 +3,7 @@
 use waggle_domain::cluster::people::{
     ChangePeople, Credential, KeyOwner, PeopleChange, Person, PersonEdit, PersonKind,
 };
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{ClusterCommand, Command};
 
 use super::Draw;
 
@@ -48,9 +48,9 @@ impl Draw {
             5 => PeopleChange::CreateKey(self.api_key(), KeyOwner::Existing(person.id)),
             _ => PeopleChange::NoteUse(self.list(|draw| (draw.principal(), draw.maybe(Self::person)))),
         };
-        Command::ChangePeople(Box::new(ChangePeople {
+        Command::Cluster(ClusterCommand::ChangePeople(Box::new(ChangePeople {
             tenant: self.tenant(),
             change,
-        }))
+        })))
     }
 }

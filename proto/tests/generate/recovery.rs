@@ -10,7 +10,7 @@ use waggle_domain::governance::erasure::{Contribution, ErasedEdits, Erasure, Ste
 use waggle_domain::graph::hidden::{HiddenSpan, HiddenSpans};
 use waggle_domain::graph::record::Record;
 use waggle_domain::graph::removal::{HiddenPassages, Removal, RemovalCause, RemovalKey, RemovedKind};
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{ClusterCommand, Command, TenantCommand};
 use waggle_domain::state::forget::MovedNote;
 use waggle_domain::state::forget::{Forget, Watch, WatchChange, Watched, Watches};
 use waggle_domain::state::recovery::{
@@ -34,14 +34,14 @@ impl Draw {
     }
 
     pub(super) fn change_sign_in(&mut self) -> Command {
-        Command::ChangeSignIn(Box::new(ChangeSignIn {
+        Command::Cluster(ClusterCommand::ChangeSignIn(Box::new(ChangeSignIn {
             kind: self.text(),
             name: self.text(),
             expected: Some(self.u64()),
             value: Some(self.sign_in_record()),
             kept_max: self.u64(),
             event: Some((self.tenant(), self.text())),
-        }))
+        })))
     }
 
     pub(super) fn hidden_passages(&mut self) -> HiddenPassages {
@@ -81,7 +81,7 @@ impl Draw {
     }
 
     pub(super) fn forget_moved(&mut self) -> Command {
-        let Command::Forget(mut forget) = self.forget() else {
+        let Command::Tenant(TenantCommand::Forget(mut forget)) = self.forget() else {
             panic!("another command");
         };
         forget.moves = self.list(|draw| MovedNote {
@@ -90,11 +90,11 @@ impl Draw {
             expected_version: draw.maybe(|_| 2),
             is_narrowed: draw.flag(),
         });
-        Command::Forget(forget)
+        Command::Tenant(TenantCommand::Forget(forget))
     }
 
     pub(super) fn forget(&mut self) -> Command {
-        Command::Forget(Box::new(Forget {
+        Command::Tenant(TenantCommand::Forget(Box::new(Forget {
             moves: Vec::new(),
             tenant: self.tenant(),
             memories: vec![MemoryId::from_bytes(self.bytes())],
@@ -102,7 +102,7 @@ impl Draw {
             hidden: vec![self.hidden_spans()],
             batch: Some(self.u64()),
             watch: Some((self.u64(), WatchChange::PrivateNote(MemoryId::from_bytes(self.bytes())))),
-        }))
+        })))
     }
 
     pub(super) fn hidden_row(&mut self) -> Row {
@@ -127,10 +127,10 @@ impl Draw {
             erasures: self.u64(),
             items: vec![Difference::Hide(self.hidden_passages())],
         };
-        Command::Recovery(Box::new(Recovery {
+        Command::Tenant(TenantCommand::Recovery(Box::new(Recovery {
             tenant: self.tenant(),
             step,
-        }))
+        })))
     }
 
     pub(super) fn erase_contribution(&mut self) -> Command {
@@ -148,10 +148,10 @@ impl Draw {
                 self.time(),
             )),
         ]);
-        Command::Erasure(Box::new(Erasure {
+        Command::Tenant(TenantCommand::Erasure(Box::new(Erasure {
             tenant: self.tenant(),
             step,
-        }))
+        })))
     }
 
     fn erased_edits(&mut self) -> ErasedEdits {
@@ -169,10 +169,10 @@ impl Draw {
             Target::Edits(Box::new(self.erased_edits())),
             Target::Closure(self.link().id),
         ];
-        Command::Erasure(Box::new(Erasure {
+        Command::Tenant(TenantCommand::Erasure(Box::new(Erasure {
             tenant: self.tenant(),
             step: Step::Remove(targets),
-        }))
+        })))
     }
 
     pub(super) fn recovery(&mut self, which: usize) -> Command {
@@ -201,10 +201,10 @@ impl Draw {
             5 => RecoveryStep::Continue,
             _ => RecoveryStep::Discard(self.time()),
         };
-        Command::Recovery(Box::new(Recovery {
+        Command::Tenant(TenantCommand::Recovery(Box::new(Recovery {
             tenant: self.tenant(),
             step,
-        }))
+        })))
     }
 
     pub(super) fn removal_row(&mut self, which: usize) -> Row {

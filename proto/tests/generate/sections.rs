@@ -6,7 +6,7 @@ use waggle_domain::governance::erasure::{Erasure, Step, Target};
 use waggle_domain::graph::section::{
     ErasedParts, FolderImport, Presence, SectionKey, SectionLocation, SectionRecord, SectionRow,
 };
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{Command, TenantCommand};
 use waggle_domain::state::recovery::{Difference, RemovalRow};
 use waggle_domain::state::sections::{ChangeSections, Ending, Revision};
 use waggle_domain::state::tables::Row;
@@ -43,12 +43,14 @@ impl Draw {
     }
 
     pub(super) fn change_sections(&mut self) -> Command {
-        let (Command::Remember(remember), Command::UpdateMemory(update)) = (self.command(0), self.command(1)) else {
+        let (Command::Tenant(TenantCommand::Remember(remember)), Command::Tenant(TenantCommand::UpdateMemory(update))) =
+            (self.command(0), self.command(1))
+        else {
             panic!("the first two commands have changed");
         };
         let [one, other] = [self.bytes(), self.bytes()].map(MemoryId::from_bytes);
         let key = SectionKey::new(&self.text(), self.u64(), self.u64(), one);
-        Command::ChangeSections(Box::new(ChangeSections {
+        Command::Tenant(TenantCommand::ChangeSections(Box::new(ChangeSections {
             remember: *remember,
             returned: vec![one],
             revised: vec![Revision {
@@ -66,7 +68,7 @@ impl Draw {
             imported_folder: None,
             compared_folder: None,
             is_release: false,
-        }))
+        })))
     }
 
     pub(super) fn erased_parts(&mut self) -> ErasedParts {
@@ -121,34 +123,34 @@ impl Draw {
     }
 
     pub(super) fn release_sections(&mut self) -> Command {
-        let Command::ChangeSections(mut change) = self.change_sections() else {
+        let Command::Tenant(TenantCommand::ChangeSections(mut change)) = self.change_sections() else {
             panic!("another command");
         };
         change.imported_folder = self.maybe(Self::u64);
         change.is_release = self.flag();
-        Command::ChangeSections(change)
+        Command::Tenant(TenantCommand::ChangeSections(change))
     }
 
     pub(super) fn compare_folder(&mut self) -> Command {
-        let Command::ChangeSections(mut change) = self.change_sections() else {
+        let Command::Tenant(TenantCommand::ChangeSections(mut change)) = self.change_sections() else {
             panic!("another command");
         };
         change.compared_folder = Some(self.u64());
-        Command::ChangeSections(change)
+        Command::Tenant(TenantCommand::ChangeSections(change))
     }
 
     pub(super) fn erase_parts(&mut self) -> Command {
-        Command::Erasure(Box::new(Erasure {
+        Command::Tenant(TenantCommand::Erasure(Box::new(Erasure {
             tenant: self.tenant(),
             step: Step::Remove(vec![Target::Parts(self.erased_parts())]),
-        }))
+        })))
     }
 
     pub(super) fn erase_marks(&mut self) -> Command {
         let marks = self.list(|draw| ErasedId::from_bytes(draw.bytes()));
-        Command::Erasure(Box::new(Erasure {
+        Command::Tenant(TenantCommand::Erasure(Box::new(Erasure {
             tenant: self.tenant(),
             step: Step::Remove(vec![Target::Marks(marks)]),
-        }))
+        })))
     }
 }

@@ -5,8 +5,9 @@ use crate::cluster::people::{KeyOwner, PeopleChange, PersonKind};
 use crate::federation::{Action, Federate};
 use crate::governance::audit::{Activity, CLUSTER_TENANT};
 use crate::governance::erasure::Step;
+use crate::governance::policy::Policy;
 use crate::graph::transcript::storage::TurnChange;
-use crate::state::command::Command;
+use crate::state::command::{ClusterCommand, Command, ShardCommand, TenantCommand};
 use crate::state::curation::{Curate, NoteChange};
 use crate::state::guards::Audit;
 use crate::state::outcome::{Outcome, Rejection, Remembered};
@@ -27,20 +28,20 @@ pub(super) fn activities(command: &Command, outcome: &Outcome) -> Vec<Activity> 
         | Outcome::MessagesStored { written: 0, .. }
         | Outcome::Deleted { deleted: false, .. }
         | Outcome::LinkDeleted { deleted: false, .. } => return Vec::new(),
-        Outcome::Remembered(stored) if command.as_curate().is_some() => {
+        Outcome::Remembered(stored) if command.as_tenant().and_then(TenantCommand::as_curate).is_some() => {
             let created = stored.memories.iter().map(|memory| memory.id);
             let applied = of_command(command).map(|activity| activity.on(created));
             (applied, stored.conflicts.as_slice())
         }
         Outcome::Remembered(stored) => (Some(remembered(stored)), stored.conflicts.as_slice()),
-        Outcome::Done if matches!(command, Command::Forget(_)) => return of_forgetting(command),
+        Outcome::Done if matches!(command, Command::Tenant(TenantCommand::Forget(_))) => return of_forgetting(command),
         Outcome::Updated { conflicts, .. } => (of_command(command), conflicts.as_slice()),
         _ => (of_outcome(outcome).or_else(|| of_command(command)), [].as_slice()),
     };
     let detected =
         (!conflicts.is_empty()).then(|| Activity::new("graph.conflict.detected", "create", "edge").on(conflicts));
     let superseded = match command {
-        Command::RememberLinked(linked) if !linked.supersedes.is_empty() => {
+        Command::Tenant(TenantCommand::RememberLinked(linked)) if !linked.supersedes.is_empty() => {
             let replaced = linked.supersedes.iter().map(|(id, _)| id);
             Some(Activity::new("graph.conflict.resolved", "update", "node").on(replaced))
         }
@@ -52,12 +53,15 @@ pub(super) fn activities(command: &Command, outcome: &Outcome) -> Vec<Activity> 
 /// Whose control chain records a command that has no tenant rows. `None` in a data shard, which only keeps copies.
 pub(super) fn control_tenant(tables: &dyn ReadTables, command: &Command) -> Option<TenantId> {
     match command {
-        Command::CreateTenant(tenant) => Some(tenant.id.clone()),
-        Command::CreateKey(key) | Command::RotateKey { new: key, .. } => Some(key.tenant.clone()),
-        Command::RevokeKey { id, .. } => typed::api_key(tables, id).map(|key| key.tenant),
-        Command::ChangeSignIn(change) => change.event.as_ref().map(|(tenant, _)| tenant.clone()),
-        Command::ChangePeople(people) => Some(people.tenant.clone()),
-        Command::SetPolicy(tenant, _) => Some(tenant.clone()),
+        Command::Cluster(ClusterCommand::CreateTenant(tenant)) => Some(tenant.id.clone()),
+        Command::Cluster(ClusterCommand::CreateKey(key))
+        | Command::Cluster(ClusterCommand::RotateKey { new: key, .. }) => Some(key.tenant.clone()),
+        Command::Cluster(ClusterCommand::RevokeKey { id, .. }) => typed::api_key(tables, id).map(|key| key.tenant),
+        Command::Cluster(ClusterCommand::ChangeSignIn(change)) => {
+            change.event.as_ref().map(|(tenant, _)| tenant.clone())
+        }
+        Command::Cluster(ClusterCommand::ChangePeople(people)) => Some(people.tenant.clone()),
+        Command::Cluster(ClusterCommand::SetPolicy(tenant, _)) => Some(tenant.clone()),
         _ => typed::placement(tables).and_then(|_| CLUSTER_TENANT.parse().ok()),
     }
 }
@@ -103,7 +107,7 @@ fn of_outcome(outcome: &Outcome) -> Option<Activity> {
 
 fn of_forgetting(command: &Command) -> Vec<Activity> {
     let mut all = Vec::new();
-    if let Command::Forget(forget) = command {
+    if let Command::Tenant(TenantCommand::Forget(forget)) = command {
         for id in &forget.memories {
             all.push(Activity::new("graph.node.deleted", "delete", "node").on([id]));
         }
@@ -115,38 +119,48 @@ fn of_forgetting(command: &Command) -> Vec<Activity> {
 }
 
 fn of_command(command: &Command) -> Option<Activity> {
+    match command {
+        Command::Tenant(command) => of_tenant(command),
+        Command::Cluster(command) => of_cluster(command),
+        Command::Shard(ShardCommand::SetClusterPolicy(policy)) => Some(policy_changed(policy)),
+        // They are silent, or write their own events.
+        Command::Shard(_) => None,
+    }
+}
+
+fn of_tenant(command: &TenantCommand) -> Option<Activity> {
     Some(match command {
-        Command::UpdateMemory(update) => Activity::new("graph.node.updated", "update", "node").on([update.id]),
-        Command::DeleteMemory { id, .. } => Activity::new("graph.node.deleted", "delete", "node").on([id]),
-        Command::Curate(curate) => curation(curate, &[]),
-        Command::CurateNotes(notes) => {
+        TenantCommand::UpdateMemory(update) => Activity::new("graph.node.updated", "update", "node").on([update.id]),
+        TenantCommand::DeleteMemory { id, .. } => Activity::new("graph.node.deleted", "delete", "node").on([id]),
+        TenantCommand::Curate(curate) => curation(curate, &[]),
+        TenantCommand::CurateNotes(notes) => {
             curation(&notes.curate, &notes.changes).count("changed", notes.changes.len() as u64)
         }
-        Command::UndoCuration(undo) => Activity::new("curation.undone", "delete", "node").on(&undo.memories),
-        Command::ChangeSections(change) if change.is_release => Activity::new("import.released", "create", "graph")
-            .count("nodes", change.remember.memories.len() as u64)
-            .count("changed", change.revised.len() as u64),
-        Command::ChangeSections(change) if change.size() == change.removed.len() => {
+        TenantCommand::UndoCuration(undo) => Activity::new("curation.undone", "delete", "node").on(&undo.memories),
+        TenantCommand::ChangeSections(change) if change.is_release => {
+            Activity::new("import.released", "create", "graph")
+                .count("nodes", change.remember.memories.len() as u64)
+                .count("changed", change.revised.len() as u64)
+        }
+        TenantCommand::ChangeSections(change) if change.size() == change.removed.len() => {
             Activity::new("graph.node.deleted", "delete", "node").on(&change.removed)
         }
-        Command::ChangeSections(change) => Activity::new("import.applied", "create", "graph")
+        TenantCommand::ChangeSections(change) => Activity::new("import.applied", "create", "graph")
             .count("nodes", (change.remember.memories.len() + change.returned.len()) as u64)
             .count("changed", change.revised.len() as u64)
             .count("retired", change.ended.len() as u64)
             .count("removed", change.removed.len() as u64),
-        Command::SplitAlias(_) => Activity::new("graph.node.split", "update", "node"),
-        Command::UpdateLink(update) => Activity::new("graph.relationship.updated", "update", "edge").on([update.id]),
-        Command::DeleteLink { id, .. } => Activity::new("graph.relationship.deleted", "delete", "edge").on([id]),
-        Command::ResolveConflict(resolve) => {
+        TenantCommand::SplitAlias(_) => Activity::new("graph.node.split", "update", "node"),
+        TenantCommand::UpdateLink(update) => {
+            Activity::new("graph.relationship.updated", "update", "edge").on([update.id])
+        }
+        TenantCommand::DeleteLink { id, .. } => Activity::new("graph.relationship.deleted", "delete", "edge").on([id]),
+        TenantCommand::ResolveConflict(resolve) => {
             Activity::new("graph.conflict.resolved", "update", "edge").on([resolve.link])
         }
-        Command::ChangeTurns(turns) => return of_turns(&turns.change),
-        Command::Erasure(erasure) => of_erasure(&erasure.step),
-        Command::ChangeSignIn(change) => {
-            let action = if change.value.is_some() { "create" } else { "delete" };
-            Activity::new(&change.event.as_ref()?.1, action, "grant").on([&change.name])
-        }
-        Command::Recovery(recovery) => match &recovery.step {
+        TenantCommand::ChangeTurns(turns) => return of_turns(&turns.change),
+        TenantCommand::Erasure(erasure) => of_erasure(&erasure.step),
+        TenantCommand::Recovery(recovery) => match &recovery.step {
             RecoveryStep::Untrash { ids, .. } => {
                 Activity::new("trash.restored", "create", "graph").count("items", ids.len() as u64)
             }
@@ -155,22 +169,39 @@ fn of_command(command: &Command) -> Option<Activity> {
             }
             _ => Activity::new("import.applied", "create", "graph").count("restore", 1),
         },
-        Command::ChangePeople(people) => return of_people(&people.change),
-        Command::Federate(federate) => return of_federation(federate),
-        Command::CreateTenant(tenant) => Activity::new("tenant.created", "create", "tenant").on([&tenant.id]),
-        Command::DeleteTenant(id) => Activity::new("tenant.deleted", "delete", "tenant").on([id]),
-        Command::CreateKey(key) => Activity::new("api_key.created", "create", "api_key").on([&key.id]),
-        Command::RevokeKey { id, .. } => Activity::new("api_key.revoked", "delete", "api_key").on([id]),
-        Command::RotateKey { new, old, .. } => Activity::new("api_key.rotated", "update", "api_key").on([old, &new.id]),
-        Command::SetPolicy(_, policy) | Command::SetClusterPolicy(policy) => {
-            Activity::new("policy.changed", "update", "policy").count("version", policy.version)
+        TenantCommand::Federate(federate) => return of_federation(federate),
+        _ => Activity::new("tenant.changed", "update", "tenant"),
+    })
+}
+
+fn of_cluster(command: &ClusterCommand) -> Option<Activity> {
+    Some(match command {
+        ClusterCommand::ChangeSignIn(change) => {
+            let action = if change.value.is_some() { "create" } else { "delete" };
+            Activity::new(&change.event.as_ref()?.1, action, "grant").on([&change.name])
         }
-        Command::SetSites(sites) => Activity::new("site.changed", "update", "site").count("version", sites.version),
-        Command::CreateJoinToken(_) => Activity::new("join_token.created", "create", "cluster"),
-        Command::JoinNode(join) => Activity::new("member.joined", "create", "cluster").count("node", join.node.id.0),
-        _ if command.tenant().is_some() => Activity::new("tenant.changed", "update", "tenant"),
+        ClusterCommand::ChangePeople(people) => return of_people(&people.change),
+        ClusterCommand::CreateTenant(tenant) => Activity::new("tenant.created", "create", "tenant").on([&tenant.id]),
+        ClusterCommand::DeleteTenant(id) => Activity::new("tenant.deleted", "delete", "tenant").on([id]),
+        ClusterCommand::CreateKey(key) => Activity::new("api_key.created", "create", "api_key").on([&key.id]),
+        ClusterCommand::RevokeKey { id, .. } => Activity::new("api_key.revoked", "delete", "api_key").on([id]),
+        ClusterCommand::RotateKey { new, old, .. } => {
+            Activity::new("api_key.rotated", "update", "api_key").on([old, &new.id])
+        }
+        ClusterCommand::SetPolicy(_, policy) => policy_changed(policy),
+        ClusterCommand::SetSites(sites) => {
+            Activity::new("site.changed", "update", "site").count("version", sites.version)
+        }
+        ClusterCommand::CreateJoinToken(_) => Activity::new("join_token.created", "create", "cluster"),
+        ClusterCommand::JoinNode(join) => {
+            Activity::new("member.joined", "create", "cluster").count("node", join.node.id.0)
+        }
         _ => Activity::new("cluster.changed", "update", "cluster"),
     })
+}
+
+fn policy_changed(policy: &Policy) -> Activity {
+    Activity::new("policy.changed", "update", "policy").count("version", policy.version)
 }
 
 /// The IDs are those that the command named; apply skips turns that no longer qualify.

@@ -10,7 +10,7 @@ use crate::governance::audit::{Activity, Chain, RESOURCE_IDS_MAX};
 use crate::governance::members::{Entry, Member};
 use crate::governance::policy::Policy;
 use crate::governance::projects::{Projects, path_of};
-use crate::state::command::{self, Command};
+use crate::state::command::{self, ClusterCommand, Command};
 use crate::state::tables::{ReadTables, Tables, typed};
 
 /// The setting that has the IDs of the people who were promoted.
@@ -22,7 +22,7 @@ const MEMBERS_PER_EVENT: usize = RESOURCE_IDS_MAX - 1;
 
 /// Must be called before the command is executed.
 pub(in crate::apply) fn activities(tables: &dyn ReadTables, command: &Command) -> Vec<Activity> {
-    let Command::SetPolicy(tenant, policy) = command else {
+    let Command::Cluster(ClusterCommand::SetPolicy(tenant, policy)) = command else {
         return Vec::new();
     };
     let earlier = typed::tenant_policy(tables, tenant);
@@ -106,7 +106,7 @@ pub(in crate::apply) fn record(
     entry: &command::Entry,
     activities: Vec<Activity>,
 ) {
-    let Command::SetPolicy(tenant, _) = &entry.command else {
+    let Command::Cluster(ClusterCommand::SetPolicy(tenant, _)) = &entry.command else {
         return;
     };
     if activities.is_empty() {

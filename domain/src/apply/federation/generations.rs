@@ -1,5 +1,16 @@
-//! Bringing a deleted memory or turn back under its ID. Its record starts a new generation, which replaces the tombstone at
-//! every site. Parts and links of an earlier generation are void, so sites agree whether or not they saw the deletion.
+//! Brings a deleted memory or turn back under its ID, at every site.
+//!
+//! Berlin and Lisbon share a note. Ana deletes the note in Berlin, and restores it from the trash an hour later. Within one record, a
+//! deletion wins over every revision, so Lisbon would keep the note deleted. The restore therefore starts *generation* 1 of the record,
+//! which replaces all of generation 0, its deletion included. Lisbon ends with the same note whether or not it ever saw the deletion.
+//!
+//! * A memory's *parts* are the records of its attributes, its validity and its merge. They have the memory's generation, and a link has
+//!   the sum of those of its ends. So what Lisbon changed in generation 0 is void, and `discard_outdated` deletes it.
+//! * An erasure wins over every generation. If Lisbon has erased the note, it ignores Berlin's restore.
+//! * Erasing one edit of a note starts a generation too, because that is the only way to make a peer drop a revision that has won.
+//!
+//! In Berlin, `capture_revivals` writes the new generation. In Lisbon, `receive_generation` decides whether the note returns, and
+//! `finish_renewals` mends what only Lisbon has of it.
 
 use std::collections::BTreeSet;
 

@@ -35,7 +35,7 @@ impl Records<'_, '_> {
         let redirect = self.tx.rows().redirect(id);
         // A deletion covers what was merged into the memory at the deleting site. What only others had merged is shown again.
         if redirect.is_some()
-            && self.tx.rows().tombstone(self.tx.rows().follow(id)).is_some()
+            && self.tx.rows().fate(id).is_removed()
             && (site_of(self.tx.principal).is_none() || self.get(RecordKey::Merge(id)).is_none())
         {
             return self.delete_memory(id);

@@ -176,8 +176,7 @@ impl Records<'_, '_> {
 pub(super) fn store_correction(tx: &mut Transaction<'_>, text: Memory, moved: MemoryId) {
     let rows = tx.rows();
     let Some(note) = rows.resolved(moved) else { return };
-    let is_known = rows.resolved(text.id).is_some() || rows.tombstone(rows.follow(text.id)).is_some();
-    if is_known
+    if rows.fate(text.id).was_stored()
         || same_text(&note, &text)
         || note.open_conflict_count >= CONFLICTS_MAX
         || note.link_count >= Memory::LINKS_MAX

@@ -7,7 +7,7 @@ use crate::base::removal_flag::RemovalFlag;
 use crate::federation::{FederationKey, Reach, Record, RecordKey, Value};
 use crate::governance::erasure::Step;
 use crate::graph::transcript::storage::TurnChange;
-use crate::state::command::Command;
+use crate::state::command::TenantCommand;
 use crate::state::federation_rows::FederationRow;
 use crate::state::tables::TenantKey;
 
@@ -29,13 +29,13 @@ pub(in crate::apply) enum Cause {
 }
 
 impl Cause {
-    pub(in crate::apply) fn of(command: &Command) -> Self {
+    pub(in crate::apply) fn of(command: &TenantCommand) -> Self {
         match command {
-            Command::Erasure(erasure) if matches!(erasure.step, Step::Prune { .. }) => Self::Expiry,
-            Command::Erasure(_) => Self::Erasure,
-            Command::ChangeTurns(turns) if matches!(turns.change, TurnChange::Prune(_)) => Self::Expiry,
-            Command::SplitAlias(_) => Self::Split,
-            Command::InstallPolicy(..) => Self::Rules,
+            TenantCommand::Erasure(erasure) if matches!(erasure.step, Step::Prune { .. }) => Self::Expiry,
+            TenantCommand::Erasure(_) => Self::Erasure,
+            TenantCommand::ChangeTurns(turns) if matches!(turns.change, TurnChange::Prune(_)) => Self::Expiry,
+            TenantCommand::SplitAlias(_) => Self::Split,
+            TenantCommand::InstallPolicy(..) => Self::Rules,
             _ => Self::Request,
         }
     }
@@ -82,7 +82,7 @@ impl Records<'_, '_> {
             {
                 return None;
             }
-            Value::Evidence(memory, _) if rows.tombstone(rows.follow(*memory)).is_some() => RecordKey::Memory(*memory),
+            Value::Evidence(memory, _) if rows.fate(*memory).is_removed() => RecordKey::Memory(*memory),
             Value::Evidence(_, evidence) => RecordKey::Turn(
                 evidence
                     .turn

@@ -18,7 +18,7 @@ use crate::state::tables::{Row, TenantKey};
 pub(super) fn take_in(tx: &mut Transaction<'_>, import: &mut Import, record: &MemoryRecord) {
     let id = record.memory.id;
     if Erased::by(tx.rows()).memory(record) {
-        if tx.rows().tombstone(tx.rows().follow(id)).is_none() {
+        if !tx.rows().fate(id).is_removed() {
             // Its later parts are known by it.
             tx.set_flag(RemovalFlag::gone(id));
         }

@@ -16,7 +16,7 @@ use crate::graph::record::{MemoryRecord, Record};
 use crate::graph::removal::{RemovalKey, RemovedKind};
 use crate::query::tenant_restore::{effective, stored};
 use crate::query::trash::{FIRST_ID, LAST_ID};
-use crate::state::command::Command;
+use crate::state::command::{Command, ShardCommand, TenantCommand};
 use crate::state::outcome::Rejection;
 use crate::state::recovery::{Difference, RecoveryStep, RemovalRow, RemovalState, Switching};
 use crate::state::tables::typed::TenantRows;
@@ -30,8 +30,10 @@ const PAGE: usize = 32;
 /// Whether a command must wait for a switch to end.
 pub(in crate::apply) fn blocks(tables: &dyn ReadTables, command: &Command) -> bool {
     let passes = match command {
-        Command::Recovery(recovery) => matches!(recovery.step, RecoveryStep::Continue | RecoveryStep::Switch { .. }),
-        Command::Audit(_) => true,
+        Command::Tenant(TenantCommand::Recovery(recovery)) => {
+            matches!(recovery.step, RecoveryStep::Continue | RecoveryStep::Switch { .. })
+        }
+        Command::Shard(ShardCommand::Audit(_)) => true,
         _ => false,
     };
     !passes

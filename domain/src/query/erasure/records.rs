@@ -203,13 +203,12 @@ pub fn was_named(rows: TenantRows<'_>, record: &Record) -> bool {
     };
     match record {
         Record::Memory(record) => {
-            let (memory, id) = (&record.memory, rows.follow(record.memory.id));
-            let is_known = rows.memory(id).is_some() || rows.tombstone(id).is_some();
+            let memory = &record.memory;
+            let is_known = rows.fate(memory.id).was_stored();
             (is_known || is_related(&memory.scope, &memory.author, memory.recorded_at)) && names.touch(record)
         }
         Record::Turn(turn, _) => {
-            rows.turn_row(turn.id).is_none()
-                && !rows.has_flag(RemovalFlag::gone(turn.id))
+            !rows.fate(turn.id).was_stored()
                 && is_related(&turn.scope, &turn.author, turn.recorded_at)
                 && names.cover(&turn.scope, &turn.author, turn.recorded_at)
         }

@@ -187,7 +187,7 @@ impl Screen<'_> {
 
     /// Whether the tenant ever had this memory. Its erasures say nothing about any other.
     fn knows(&self, id: MemoryId) -> bool {
-        self.rows.resolved(id).is_some() || self.rows.tombstone(self.rows.follow(id)).is_some()
+        self.rows.fate(id).was_stored()
     }
 
     fn is_erased(&self, id: MemoryId) -> bool {

@@ -72,6 +72,16 @@ impl<'a> Overlay<'a> {
     }
 }
 
+/// Writes rows, and deletes those that are `None`.
+pub(crate) fn commit(tables: &mut dyn Tables, writes: impl IntoIterator<Item = (Key, Option<Row>)>) {
+    for (key, row) in writes {
+        match row {
+            Some(row) => tables.put(key, row),
+            None => tables.delete(key),
+        }
+    }
+}
+
 impl ReadTables for Overlay<'_> {
     fn get(&self, key: &Key) -> Option<Row> {
         match self.written.get(key) {

@@ -9,7 +9,7 @@ use waggle_domain::governance::erasure::Step;
 use waggle_domain::graph::memory::{Evidence, Memory};
 use waggle_domain::query::invariant;
 use waggle_domain::state::clear::ClearTarget;
-use waggle_domain::state::command::{Command, DedupReason, SimilarMemory};
+use waggle_domain::state::command::{DedupReason, SimilarMemory, TenantCommand};
 use waggle_domain::state::curation::{Curate, CurateNotes, is_curated};
 use waggle_domain::state::tables::typed::TenantRows;
 
@@ -55,7 +55,7 @@ impl Run {
             similarity_thousandths: 990,
         });
         self.contributors.insert((self.author, memory.id));
-        self.sites.apply(site, Command::Remember(command));
+        self.sites.apply(site, TenantCommand::Remember(command).into());
     }
 
     /// An author speaks, and the curator's credential makes a note of it.
@@ -63,7 +63,7 @@ impl Run {
         let mut said = self.statement(n, true);
         let (mut remember, turns) = (*said.clone(), said.turns.iter().map(|turn| turn.id).collect());
         said.memories.clear();
-        self.sites.apply(site, Command::Remember(said));
+        self.sites.apply(site, TenantCommand::Remember(said).into());
         remember.turns.clear();
         remember.memories[0].tags = vec!["curated".to_owned()];
         let id = remember.memories[0].id;
@@ -77,11 +77,12 @@ impl Run {
         self.sites.author = principal(CURATOR, 0);
         self.sites.apply(
             site,
-            Command::CurateNotes(Box::new(CurateNotes {
+            TenantCommand::CurateNotes(Box::new(CurateNotes {
                 curate,
                 reworded: Vec::new(),
                 changes: Vec::new(),
-            })),
+            }))
+            .into(),
         );
         assert!(self.sites.rows(site).memory(id).is_some_and(|note| is_curated(&note)));
         self.kept.insert(id);

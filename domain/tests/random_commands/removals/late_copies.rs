@@ -6,7 +6,7 @@ use waggle_domain::base::kind::Relationship;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::erasure::Step;
 use waggle_domain::graph::attributes::facts;
-use waggle_domain::state::command::{Command, StoreLink};
+use waggle_domain::state::command::{Command, StoreLink, TenantCommand};
 use waggle_domain::state::tables::{Key, Row, Tables, TenantKey};
 
 use super::Op::*;
@@ -162,12 +162,12 @@ fn neither_a_peers_restore_nor_its_pin_brings_the_erased_edit_back() {
             value: 0,
         },
     );
-    let Some(Command::UpdateMemory(mut pin)) = run.sites.world.command(&step) else {
+    let Some(Command::Tenant(TenantCommand::UpdateMemory(mut pin))) = run.sites.world.command(&step) else {
         unreachable!()
     };
     (pin.id, pin.content, pin.statement, pin.tags) = (id, None, None, Some(vec!["pinned".to_owned()]));
     run.sites.author = Principal("key:0".to_owned());
-    run.sites.apply(0, Command::UpdateMemory(pin));
+    run.sites.apply(0, TenantCommand::UpdateMemory(pin).into());
     assert_eq!(facts::without(&memories(&run.sites.models[0])[0].tags), ["pinned"]);
     for op in [Settle, Delete, Settle, Untrash, Settle] {
         play(&mut run, &[(op, 0, 0)]);
@@ -194,7 +194,7 @@ fn a_link_that_no_peer_has_returns_with_the_memory() {
         relationship: Relationship::DependsOn,
         weight_thousandths: 500,
     };
-    run.sites.apply(1, Command::StoreLink(link));
+    run.sites.apply(1, TenantCommand::StoreLink(link).into());
     erase_at(&mut run, 1, "site:s0/key:1");
     play(&mut run, &[(Pull, 0, 0)]);
     assert!(run.sites.rows(1).memory(target).is_none());
@@ -217,7 +217,7 @@ fn an_imported_memory_without_evidence_outlives_somebody_who_repeated_its_words(
     let mut again = run.statement(0, false);
     let new = &mut again.memories[0];
     (new.content, new.evidence.text, new.statement) = (memory.content.clone(), memory.content, memory.statement);
-    run.sites.apply(0, Command::Remember(again));
+    run.sites.apply(0, TenantCommand::Remember(again).into());
     assert_eq!(memories(&run.sites.models[0])[0].evidence_count, 1);
     erase_at(&mut run, 0, "key:1");
     assert_eq!(contents(&run, 0), ["word1end"]);

@@ -10,7 +10,7 @@ use waggle_domain::base::id::{EvidenceId, MemoryId, Principal};
 use waggle_domain::governance::erasure::Step;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::query::invariant;
-use waggle_domain::state::command::{Canonicalize, Command, SplitAlias};
+use waggle_domain::state::command::{Canonicalize, Command, SplitAlias, TenantCommand};
 use waggle_domain::state::tables::typed::TenantRows;
 
 use super::authors::principal;
@@ -70,7 +70,7 @@ impl History {
             text: 1,
             value: 0,
         };
-        let Command::UpdateMemory(mut update) = self.run.sites.world.command(&step)? else {
+        let Command::Tenant(TenantCommand::UpdateMemory(mut update)) = self.run.sites.world.command(&step)? else {
             return None;
         };
         (update.id, update.based_on_version, update.content, update.statement) =
@@ -82,7 +82,7 @@ impl History {
             Change::Tag => update.tags = Some([memory.tags.clone(), vec![word]].concat()),
             _ => update.metadata = Some(format!(r#"{{"key":"{word}"}}"#)),
         }
-        Some(Command::UpdateMemory(update))
+        Some(Command::Tenant(TenantCommand::UpdateMemory(update)))
     }
 
     fn step(&mut self, change: Change, site: usize, n: u8) -> Option<()> {
@@ -104,7 +104,7 @@ impl History {
                 let id = MemoryId::from_bytes(id);
                 (command.memories[0].id, command.memories[0].evidence.id) = (id, EvidenceId::from_bytes(evidence));
                 self.stored.insert(id);
-                (Command::Remember(command), id)
+                (Command::Tenant(TenantCommand::Remember(command)), id)
             }
             Change::Merge => {
                 let [canonical, other] = [pick(n)?.id, pick(n / 16)?.id];
@@ -114,22 +114,22 @@ impl History {
                     memories: vec![other],
                     canonical,
                 };
-                (Command::Canonicalize(merge), canonical)
+                (Command::Tenant(TenantCommand::Canonicalize(merge)), canonical)
             }
             Change::Split => {
                 let (memory, new) = (pick(n)?, MemoryId::from_bytes(self.new_ids()[0]));
                 let alias = World::pick(&Vec::from_iter(&memory.aliases), n / 16)?;
                 let split = SplitAlias::plan(self.run.sites.rows(site), memory.id, &alias.text, new)?;
-                (Command::SplitAlias(Box::new(split)), memory.id)
+                (Command::Tenant(TenantCommand::SplitAlias(Box::new(split))), memory.id)
             }
             Change::Delete => {
                 let id = pick(n)?.id;
                 (
-                    Command::DeleteMemory {
+                    Command::Tenant(TenantCommand::DeleteMemory {
                         tenant: tenant(),
                         id,
                         expected_version: None,
-                    },
+                    }),
                     id,
                 )
             }

@@ -1,7 +1,7 @@
 //! Erasures of a memory whose versions or evidence no longer tell its whole history, as after a rollback or in a conflict copy.
 
 use waggle_domain::graph::attributes::facts;
-use waggle_domain::state::command::{Command, DedupReason, SimilarMemory};
+use waggle_domain::state::command::{Command, DedupReason, SimilarMemory, TenantCommand};
 
 use super::super::Step;
 use super::Op::*;
@@ -20,7 +20,7 @@ fn annotated(erases_at_peer_first: bool) -> Run {
         text: 1,
         value: 0,
     };
-    let Some(Command::UpdateMemory(mut update)) = run.sites.world.command(&step) else {
+    let Some(Command::Tenant(TenantCommand::UpdateMemory(mut update))) = run.sites.world.command(&step) else {
         unreachable!()
     };
     (update.id, update.content, update.statement) = (memories(&run.sites.models[0])[0].id, None, None);
@@ -30,7 +30,7 @@ fn annotated(erases_at_peer_first: bool) -> Run {
     );
     update.metadata = Some(r#"{"her-key":1}"#.to_owned());
     run.act_as(Edit, 0, 6);
-    run.sites.apply(0, Command::UpdateMemory(update));
+    run.sites.apply(0, TenantCommand::UpdateMemory(update).into());
     run.settle();
     run.erased
         .extend(["her-label", "her-tag", "her-key"].map(str::to_owned));
@@ -110,7 +110,7 @@ fn a_note_keeps_the_words_in_which_the_person_who_ran_the_curator_said_the_same(
         reason: DedupReason::CanonicalForm,
         similarity_thousandths: 990,
     });
-    run.sites.apply(0, Command::Remember(again));
+    run.sites.apply(0, TenantCommand::Remember(again).into());
     play(&mut run, &[(Edit, 0, 0), (EraseAuthor, 0, 1)]);
     assert!(!has_text(&run, 0, "word1end"));
     let left = memories(&run.sites.models[0]).remove(0);

@@ -6,7 +6,7 @@ use waggle_domain::base::id::Principal;
 use waggle_domain::base::time::Stamp;
 use waggle_domain::governance::audit::{Activity, Audit, Head, Step};
 use waggle_domain::query::audit_log::Log;
-use waggle_domain::state::command::{Command, Entry};
+use waggle_domain::state::command::{Command, Entry, ShardCommand};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::model::Model;
 use waggle_proto::log::{decode_entry, encode_entry};
@@ -30,7 +30,7 @@ impl Shard {
             key: AuditKey::new(b"secret"),
             now: Millis(20_000 * Millis::DAY),
         };
-        shard.run(Command::ActivateFormat(FormatVersion::SECOND));
+        shard.run(ShardCommand::ActivateFormat(FormatVersion::SECOND).into());
         for number in 1..=5 {
             shard.now = shard.now.plus(Millis::DAY);
             let read = Activity::new("record.read", "get_node", "node").on([number]);
@@ -60,7 +60,7 @@ impl Shard {
 
     fn step(&mut self, step: Step) {
         let (tenant, chain) = (self.tenant.clone(), Chain::Data);
-        self.run(Command::Audit(Box::new(Audit { tenant, chain, step })));
+        self.run(ShardCommand::Audit(Box::new(Audit { tenant, chain, step })).into());
     }
 
     fn log(&self) -> Log<'_> {

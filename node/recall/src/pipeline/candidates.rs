@@ -28,7 +28,7 @@ pub(super) struct Found<'a> {
 pub(super) fn search<'a>(cx: &Context<'a>) -> Found<'a> {
     let request = cx.request;
     let tuning = Tuning {
-        finds_fragments: !request.compact && request.first_prompt.is_none(),
+        finds_fragments: !request.compact && !cx.is_for_prompt(),
         ..cx.tuning.clone()
     };
     // A listing without room only counts.

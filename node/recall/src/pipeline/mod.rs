@@ -38,14 +38,14 @@ use waggle_domain::base::id::{Item, MemoryId, TurnId};
 use waggle_domain::base::kind::Role;
 use waggle_domain::state::tables::typed::TenantRows;
 
-use crate::index::{Candidates, Filter, ListedActivity, TenantIndex};
+use crate::index::{Candidates, Filter, Hit, ListedActivity, TenantIndex};
 use crate::rank::Tuning;
 
 pub use budget::entries_within;
 pub use discussion::is_in_group;
 pub use empty::Empty;
 pub use exchange::was_corrected;
-pub use request::Request;
+pub use request::{Purpose, Request};
 pub use result::{Body, Entry, MemoryHit, Recall, TurnHit};
 pub use statement::is_statement;
 pub use thread::Thread;
@@ -129,6 +129,7 @@ pub struct Searched {
     pub similar: BTreeMap<MemoryId, u32>,
 }
 
+/// Answers a question that somebody has asked. If nothing matches, the result says why.
 pub fn search(source: Source<'_>, request: &Request) -> Searched {
     let cx = Context::new(source, request);
 
@@ -136,19 +137,7 @@ pub fn search(source: Source<'_>, request: &Request) -> Searched {
     let mut found = candidates::search(&cx);
     let is_exact = request.narrowing.as_ref().is_some_and(|narrowing| narrowing.is_exact);
     let weak = !is_exact && weak::is_weak(&cx, &found.answer);
-    let mut hits = std::mem::take(&mut found.answer.hits);
-    candidates::add_exact(&cx, &mut hits);
-    let memories = hits.iter().take(NOTES_COMPARED).filter_map(|hit| match hit.item {
-        Item::Memory(id) => Some(id),
-        Item::Turn(_) => None,
-    });
-    let memories: Vec<_> = memories.collect();
-    let floor = request
-        .first_prompt
-        .and_then(|is_first| prompt::floor(&cx, is_first, &hits));
-    if request.first_prompt.is_some() && floor.is_none() {
-        hits.clear();
-    }
+    let (mut hits, notes) = take_hits(&cx, &mut found);
     episodes::rank(&cx, found.query, &mut hits);
     rerank::apply(&cx, found.query, &mut hits);
     let mut similar = BTreeMap::new();
@@ -163,15 +152,12 @@ pub fn search(source: Source<'_>, request: &Request) -> Searched {
     if !found.query.is_empty() {
         sharing::apply(&cx, &mut hits, &outdated);
     }
-    let has_diagnosis = floor.is_some_and(|floor| prompt::keep_close(&cx, floor, &mut hits, &outdated));
     let items = Vec::from_iter(hits.iter().map(|hit| hit.item));
     let (mut entries, more) = select::page(&cx, hits, &outdated);
     // Links and later statements lead elsewhere. A hit keeps its mark if one of those has outdated it.
     entries.retain(|entry| request.covers(entry.hit.item));
     let (mut empty, mut closest) = (None, Vec::new());
-    if request.first_prompt.is_some() {
-        prompt::keep_useful(&cx, &mut entries);
-    } else if entries.is_empty() && request.shown.is_empty() {
+    if entries.is_empty() && request.shown.is_empty() {
         // What the index let pass had ended by what was known then. A turn whose words are hidden must not be announced as closed.
         let is_readable = |item: &Item| match item {
             Item::Memory(_) => true,
@@ -186,14 +172,11 @@ pub fn search(source: Source<'_>, request: &Request) -> Searched {
         closest = select::closest(&cx, candidates::closest(&cx, &mut found.answer));
     }
 
-    // Show what came of it. Threads know only the present.
-    let mut threads = match request.first_prompt {
-        _ if request.thread_bytes == 0 || request.recorded_by().is_some() => Vec::new(),
-        Some(is_first) => prompt::threads(&cx, is_first, has_diagnosis, &mut entries, &memories),
-        None if weak && request.thread_of.is_none() => Vec::new(),
-        None => thread::for_search(&cx, &entries, &memories),
-    };
-
+    // Show what came of it.
+    let mut threads = Vec::new();
+    if request.shows_threads() && (!weak || request.thread_of.is_some()) {
+        threads = thread::for_search(&cx, &entries, &notes);
+    }
     threads.retain(|thread| request.narrowing.is_none() || thread.entry.is_some());
 
     // Excerpt.
@@ -219,4 +202,64 @@ pub fn search(source: Source<'_>, request: &Request) -> Searched {
         threads,
         similar,
     }
+}
+
+/// Finds what to add to a coding agent's prompt. Nobody has asked for it, so only close matches count, and none is a good answer.
+pub fn for_prompt(source: Source<'_>, request: &Request, purpose: Purpose) -> Searched {
+    let cx = Context::with_purpose(source, request, purpose);
+    let is_first = purpose == Purpose::FirstPrompt;
+
+    // Candidates and their scores.
+    let mut found = candidates::search(&cx);
+    let weak = weak::is_weak(&cx, &found.answer);
+    let (mut hits, notes) = take_hits(&cx, &mut found);
+    let floor = prompt::floor(&cx, is_first, &hits);
+    if floor.is_none() {
+        hits.clear();
+    }
+    episodes::rank(&cx, found.query, &mut hits);
+    rerank::apply(&cx, found.query, &mut hits);
+
+    // Order in time, and select.
+    let outdated = order::in_time(&cx, &mut hits);
+    let has_diagnosis = floor.is_some_and(|floor| prompt::keep_close(&cx, floor, &mut hits, &outdated));
+    let (mut entries, more) = select::page(&cx, hits, &outdated);
+    prompt::keep_useful(&cx, &mut entries);
+
+    // Show what came of it.
+    let mut threads = Vec::new();
+    if request.shows_threads() {
+        threads = prompt::threads(&cx, is_first, has_diagnosis, &mut entries, &notes);
+    }
+    excerpt::cut(&cx, &mut entries, request.json_bytes_max);
+
+    let recall = Recall {
+        weak: weak && !entries.is_empty(),
+        entries,
+        closest: Vec::new(),
+        more,
+        empty: None,
+        period_empty: found.period_empty,
+        period_only: found.period_only,
+        total_in_scope: cx.total_in_scope(),
+        search: found.answer,
+    };
+    Searched {
+        recall,
+        threads,
+        similar: BTreeMap::new(),
+    }
+}
+
+/// The index's hits with the exact matches, and the best memories among them, which may amend a thread.
+fn take_hits(cx: &Context<'_>, found: &mut candidates::Found<'_>) -> (Vec<Hit>, Vec<MemoryId>) {
+    let mut hits = std::mem::take(&mut found.answer.hits);
+    candidates::add_exact(cx, &mut hits);
+    let mut notes = Vec::new();
+    for hit in hits.iter().take(NOTES_COMPARED) {
+        if let Item::Memory(id) = hit.item {
+            notes.push(id);
+        }
+    }
+    (hits, notes)
 }

@@ -27,6 +27,17 @@ use crate::graph::{Projects, Wanted};
 use crate::index::{Filter, Items, StateFilter, TagFilter};
 use crate::rank::Tuning;
 
+/// Why something is recalled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    /// Somebody has asked.
+    Search,
+    /// A user's first prompt to a coding agent, which states the task.
+    FirstPrompt,
+    /// A later prompt, which mostly refers to the conversation so far.
+    LaterPrompt,
+}
+
 /// A question. Build it with [`Request::new`] and change single fields.
 #[derive(Clone, Debug)]
 pub struct Request {
@@ -74,8 +85,7 @@ pub struct Request {
     pub recorded_until: Option<Millis>,
     /// The items of earlier pages, as `shown_key` names them.
     pub shown: BTreeSet<u32>,
-    /// Set if the query is a prompt to a coding agent: whether it is the first of its conversation.
-    pub first_prompt: Option<bool>,
+
     /// Set if a briefing is to have the reader's own preferences from other projects.
     pub reader: Option<Arc<Viewer>>,
     /// The candidates for those preferences, if the index has only one project.
@@ -133,7 +143,7 @@ impl Request {
             may_list_period: false,
             recorded_until: None,
             shown: BTreeSet::new(),
-            first_prompt: None,
+
             reader: None,
             preferences: None,
             compact: false,
@@ -165,6 +175,11 @@ impl Request {
     /// The moment whose wording is shown.
     pub(super) fn recorded_by(&self) -> Option<Millis> {
         self.as_of.into_iter().chain(self.known_at).min()
+    }
+
+    /// Threads know only the present.
+    pub(super) fn shows_threads(&self) -> bool {
+        self.thread_bytes > 0 && self.recorded_by().is_none()
     }
 
     pub(super) fn looks_back(&self) -> bool {
@@ -217,6 +232,7 @@ pub(super) struct Context<'a> {
     pub(super) rows: TenantRows<'a>,
     pub(super) tuning: &'a Tuning,
     pub(super) request: &'a Request,
+    pub(super) purpose: Purpose,
     pub(super) filter: Filter,
     pub(super) projects: Projects,
     /// The query's words, as terms.
@@ -235,6 +251,10 @@ pub(super) struct Context<'a> {
 
 impl<'a> Context<'a> {
     pub(super) fn new(source: Source<'a>, request: &'a Request) -> Self {
+        Self::with_purpose(source, request, Purpose::Search)
+    }
+
+    pub(super) fn with_purpose(source: Source<'a>, request: &'a Request, purpose: Purpose) -> Self {
         let (scope, nowhere) = (&request.scope, Scope::default());
         let keys = match (scope.project_key(), scope.session_id.as_str()) {
             (project, _) if !project.is_empty() => {
@@ -256,6 +276,7 @@ impl<'a> Context<'a> {
             rows: source.rows,
             tuning: source.tuning,
             request,
+            purpose,
             projects: Projects {
                 keys,
                 tenant_wide: filter.tenant_wide,
@@ -263,7 +284,7 @@ impl<'a> Context<'a> {
             filter,
             terms: terms.filter(|term| term.form.is_word()).map(|term| term.text).collect(),
             passages: PassageFinder::new(&request.query),
-            is_readable: request.first_prompt.is_none() || super::prompt::is_readable(request),
+            is_readable: purpose == Purpose::Search || super::prompt::is_readable(request),
             memories: RowCache::default(),
             turns: RowCache::default(),
             turn_terms: RowCache::default(),
@@ -271,6 +292,10 @@ impl<'a> Context<'a> {
             tags: TagFilter::new(&request.tags, request.condition.clone()),
             strict: Wanted::new(if request.strict_scope { scope } else { &nowhere }),
         }
+    }
+
+    pub(super) fn is_for_prompt(&self) -> bool {
+        self.purpose != Purpose::Search
     }
 
     /// The index filters by the same; this is for what comes along links and conflicts.

@@ -9,7 +9,7 @@ use waggle_language::dialogue::{is_question, subject_size};
 use waggle_language::text::word_terms;
 
 use super::episodes::episode;
-use super::request::Context;
+use super::request::{Context, Purpose};
 use super::result::Entry;
 use super::stretch::Stretch;
 use super::thread::Thread;
@@ -44,7 +44,7 @@ fn repeats_order(cx: &Context<'_>, turn: TurnId) -> bool {
 
 /// Whether the prompt opens its conversation with an order that led to a turn, and that several conversations have had.
 fn opens_with_order_of(cx: &Context<'_>, turn: TurnId) -> bool {
-    cx.request.first_prompt == Some(true)
+    cx.purpose == Purpose::FirstPrompt
         && repeats_order(cx, turn)
         && *cx.is_usual_order.get_or_init(|| is_usual_order(cx))
 }
@@ -77,7 +77,7 @@ fn may_be_correction(cx: &Context<'_>, turn: &Turn) -> bool {
 
 /// Whether a turn belongs to a routine order, and there is nothing to show for it. A follow-up gets not even corrections.
 pub(super) fn teaches_nothing(cx: &Context<'_>, turn: TurnId) -> bool {
-    if cx.request.first_prompt == Some(false) {
+    if cx.purpose == Purpose::LaterPrompt {
         return repeats_order(cx, turn);
     }
     if !opens_with_order_of(cx, turn) {

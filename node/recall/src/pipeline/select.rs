@@ -127,7 +127,7 @@ impl<'a> Page<'a> {
 
     fn take(&mut self, hit: Hit) {
         let is_of_episode = |turn: &TurnId| super::episodes::episode(self.cx, Item::Turn(*turn)).is_some();
-        let is_for_prompt = self.cx.request.first_prompt.is_some() && hit.turns.first().is_some_and(is_of_episode);
+        let is_for_prompt = self.cx.is_for_prompt() && hit.turns.first().is_some_and(is_of_episode);
         if (self.cx.request.compact || is_for_prompt) && self.take_sources(&hit) {
             return;
         }
@@ -325,7 +325,7 @@ impl<'a> Page<'a> {
         // An order to a coding agent misleads without its outcome.
         let is_outcome = super::episodes::episode(self.cx, item).is_some_and(|episode| episode.answer == Some(id));
         let is_detailed = self.rank < self.cx.tuning.two_sided_hits.min(self.cx.request.limit / 2);
-        if !is_free || !(is_detailed || is_outcome || self.cx.request.first_prompt.is_some()) {
+        if !is_free || !(is_detailed || is_outcome || self.cx.is_for_prompt()) {
             return None;
         }
         let turn = exchange::read(self.cx, id)?;

@@ -28,7 +28,7 @@ struct Lane {
 /// Takes the next hit from the kind that has used fewer bytes. Each kind keeps its own order.
 pub(super) fn apply(cx: &Context<'_>, hits: &mut [Hit], outdated: &[Item]) {
     let request = cx.request;
-    if request.intent.order != TimeOrder::None || request.first_prompt.is_some() {
+    if request.intent.order != TimeOrder::None {
         return;
     }
     let mut sections = Lane::default();

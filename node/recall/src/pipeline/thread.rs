@@ -152,7 +152,7 @@ fn amendments(cx: &Context<'_>, own: &Stretch) -> Vec<Stretch> {
         .read()
         .conversations(&terms, &filter, cx.rows.permissions(), COMPARED_MAX + 1);
     let is_other = |turn: &Turn| {
-        let is_readers = cx.request.first_prompt.is_some() && turn.scope.session_id == cx.request.scope.session_id;
+        let is_readers = cx.is_for_prompt() && turn.scope.session_id == cx.request.scope.session_id;
         !own.is_in_conversation_of(turn) && !is_readers && turn.scope.project_key() == own.turn.scope.project_key()
     };
     let matching = hits.into_iter().filter(|hit| 3 * hit.terms >= terms.len());

@@ -28,7 +28,7 @@ use waggle_domain::cluster::unit::Unit;
 use waggle_domain::governance::policy::{Pattern, Policies, Policy};
 use waggle_domain::governance::projects::Projects;
 use waggle_domain::query::people::People;
-use waggle_domain::state::command::{Command, Entry};
+use waggle_domain::state::command::{Command, Entry, ShardCommand};
 use waggle_domain::state::tables::typed::{self, TenantRows};
 use waggle_domain::state::tables::{Area, Key, ReadTables, Row, ShardKey, Tables, TenantKey};
 use waggle_shard::Member;
@@ -306,7 +306,7 @@ impl Rebuild {
             stamp: self.stamp,
             principal: Principal(SYSTEM.to_owned()),
             request: None,
-            command: Command::ActivateFormat(format),
+            command: Command::Shard(ShardCommand::ActivateFormat(format)),
         };
         for known in &self.placement.shards {
             let mut tables = self.database.transaction(known.shard);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use waggle_domain::base::id::Principal;
 use waggle_domain::cluster::meta::{Placement, ShardId};
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{ClusterCommand, Command};
 use waggle_domain::state::outcome::Outcome;
 use waggle_proto::wire;
 use waggle_shard::Proposal;
@@ -47,7 +47,7 @@ pub(crate) async fn change_placement_here(engine: &Arc<Engine>, next: Placement)
     let proposal = Proposal {
         principal: Principal("system".to_owned()),
         request: None,
-        command: Command::ChangePlacement(next.clone()),
+        command: Command::Cluster(ClusterCommand::ChangePlacement(next.clone())),
     };
     let proposed = engine.propose(ShardId::META, proposal, CHANGE_TIME_MAX).await?;
     match proposed.outcome {

@@ -16,7 +16,7 @@ use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::cluster::placement::moves::MoveState;
 use waggle_domain::cluster::unit::{MoveId, Unit};
 use waggle_domain::query::turns::decompressed_bytes;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{Command, ShardCommand};
 use waggle_domain::state::moving::{Chunk, Gate, MoveStep, MovedRow, Phase, Progress, Step};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::{Key, ReadTables, Row, ShardKey, typed};
@@ -160,7 +160,7 @@ async fn propose(engine: &Arc<Engine>, shard: ShardId, step: MoveStep) -> Result
     let proposal = Proposal {
         principal: Principal("system".to_owned()),
         request: None,
-        command: Command::MoveStep(Box::new(step)),
+        command: Command::Shard(ShardCommand::MoveStep(Box::new(step))),
     };
     let proposed = engine.propose(shard, proposal, STEP_TIME_MAX).await?;
     match proposed.outcome {

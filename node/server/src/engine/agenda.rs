@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::ShardId;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{Command, ShardCommand};
 use waggle_domain::state::moving::Step;
 use waggle_domain::state::tables::typed::TenantRows;
 
@@ -80,8 +80,8 @@ impl Agenda {
                         tenants.insert(tenant.clone());
                     }
                 }
-                (None, Command::ExpireRequests { .. }) => {}
-                (None, Command::MoveStep(step)) if step.step != Step::Activate => {}
+                (None, Command::Shard(ShardCommand::ExpireRequests { .. })) => {}
+                (None, Command::Shard(ShardCommand::MoveStep(step))) if step.step != Step::Activate => {}
                 // Such as the cluster's policy, which concerns every tenant.
                 (None, _) => topics.clear(),
             }
@@ -148,6 +148,7 @@ pub(crate) fn due_tenants(
 mod tests {
     use waggle_domain::base::format::FormatVersion;
     use waggle_domain::state::command::AttachVectors;
+    use waggle_domain::state::command::TenantCommand;
 
     use super::*;
 
@@ -158,7 +159,7 @@ mod tests {
             tenant: tenant.parse().unwrap(),
             items: Vec::new(),
         };
-        agenda.committed(SHARD, &[Command::AttachVectors(command)]);
+        agenda.committed(SHARD, &[Command::Tenant(TenantCommand::AttachVectors(command))]);
     }
 
     fn visited(agenda: &Agenda, look: impl FnOnce() -> Result<Vec<TenantId>, ()>) -> String {
@@ -185,7 +186,10 @@ mod tests {
         assert_eq!(visited(&agenda, nothing), "abc");
         assert_eq!(visited(&agenda, || Err(())), "");
         assert_eq!(visited(&agenda, nothing), "all");
-        agenda.committed(SHARD, &[Command::ActivateFormat(FormatVersion::SERVED_MIN)]);
+        agenda.committed(
+            SHARD,
+            &[Command::Shard(ShardCommand::ActivateFormat(FormatVersion::SERVED_MIN))],
+        );
         assert_eq!(visited(&agenda, nothing), "all");
         agenda.replaced(SHARD);
         assert_eq!(visited(&agenda, nothing), "all");

@@ -17,7 +17,7 @@ use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::cluster::unit::Unit;
 use waggle_domain::graph::memory::{Evidence, Memory, Vector};
 use waggle_domain::graph::transcript::Turn;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{Command, ShardCommand};
 use waggle_domain::state::outcome::Effects;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_recall::cache::{Home, IndexCache, Source};
@@ -270,7 +270,7 @@ impl ApplyObserver for IndexObserver {
     fn committed(&self, shard: ShardId, commands: &[Command]) {
         self.agenda.committed(shard, commands);
         for command in commands {
-            if let Command::MoveStep(step) = command {
+            if let Command::Shard(ShardCommand::MoveStep(step)) = command {
                 self.arrivals.committed(shard, step);
             }
         }

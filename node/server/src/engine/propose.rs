@@ -9,7 +9,7 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::{NodeState, Placement, ShardId};
 use waggle_domain::cluster::placement::upgrade;
 use waggle_domain::governance::projects::PolicyView;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{Command, ShardCommand, TenantCommand};
 use waggle_domain::state::min_format::upgrade_required;
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::overlay::Overlay;
@@ -110,7 +110,7 @@ impl Engine {
         if activated < Some(format) {
             if self.few_rows(shard, |_, tables| typed::format(tables)).await? < format {
                 handle
-                    .propose(by_system(Command::ActivateFormat(format)), timeout)
+                    .propose(by_system(Command::Shard(ShardCommand::ActivateFormat(format))), timeout)
                     .await?;
             }
             self.activated.lock().insert(shard, format);
@@ -149,8 +149,12 @@ impl Engine {
     }
 
     /// Proposes a command of the node's own. A rejection is an error.
-    pub(crate) async fn execute(self: &Arc<Self>, shard: ShardId, command: Command) -> Result<(), CallError> {
-        self.execute_as(SYSTEM, shard, command).await
+    pub(crate) async fn execute(
+        self: &Arc<Self>,
+        shard: ShardId,
+        command: impl Into<Command>,
+    ) -> Result<(), CallError> {
+        self.execute_as(SYSTEM, shard, command.into()).await
     }
 
     /// As [`Self::execute`], with the operator who asked for it as its author in the audit log.
@@ -181,7 +185,7 @@ impl Engine {
         let proposal = Proposal {
             principal: Principal(CHECKPOINT_AUTHOR.to_owned()),
             request: None,
-            command: Command::ExpireRequests { before: Millis(0) },
+            command: Command::Shard(ShardCommand::ExpireRequests { before: Millis(0) }),
         };
         Ok(self
             .propose(shard, proposal, self.options.call_time_max)
@@ -218,12 +222,12 @@ impl Engine {
 const fn is_upkeep(command: &Command) -> bool {
     matches!(
         command,
-        Command::Erasure(_)
-            | Command::Audit(_)
-            | Command::InstallPolicy(..)
-            | Command::NoteUse(_)
-            | Command::AttachVectors(_)
-            | Command::RequeueVectors(_)
+        Command::Tenant(TenantCommand::Erasure(_))
+            | Command::Shard(ShardCommand::Audit(_))
+            | Command::Tenant(TenantCommand::InstallPolicy(..))
+            | Command::Tenant(TenantCommand::NoteUse(_))
+            | Command::Tenant(TenantCommand::AttachVectors(_))
+            | Command::Tenant(TenantCommand::RequeueVectors(_))
     )
 }
 

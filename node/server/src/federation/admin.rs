@@ -8,7 +8,7 @@ use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::federation::{BATCH_RECORDS_MAX, Peer, Sharing, Sites, check_site_name};
 use waggle_domain::governance::policy::Pattern;
 use waggle_domain::governance::repositories::ALL;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{ClusterCommand, Command};
 use waggle_domain::state::tables::typed;
 use waggle_federation::{Code, Directory, TENANTS_PER_PEER_MAX, convert};
 use waggle_proto::wire::federation::call::Kind;
@@ -370,5 +370,5 @@ fn next_policy(
     change(&mut sharing);
     let mut policy = sharing.into_policy();
     policy.version += 1;
-    Ok(Command::SetPolicy(tenant.clone(), policy))
+    Ok(Command::Cluster(ClusterCommand::SetPolicy(tenant.clone(), policy)))
 }

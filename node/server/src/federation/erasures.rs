@@ -8,7 +8,7 @@ use waggle_domain::governance::erasure::{Erasure, Step, Target};
 use waggle_domain::query::federation::erasures::{
     contributions, erased_writers, is_erasable_by, last_writer, owed, speaks_for,
 };
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::TenantCommand;
 use waggle_federation::erasures::{DIGEST_BYTES, digest};
 use waggle_proto::wire::federation::{Erased, Reply};
 
@@ -108,7 +108,7 @@ impl Feed<'_> {
             };
             self.site
                 .engine
-                .execute(self.shard, Command::Erasure(Box::new(erasure)))
+                .execute(self.shard, TenantCommand::Erasure(Box::new(erasure)))
                 .await?;
             self.site
                 .engine

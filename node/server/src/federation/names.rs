@@ -14,7 +14,7 @@ use waggle_domain::cluster::sign_in::{PeerName, SignInRecord};
 use waggle_domain::federation::{Sharing, check_site_name, site_of};
 use waggle_domain::query::federation::authors::Authors;
 use waggle_domain::query::people::People;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::ClusterCommand;
 use waggle_domain::state::import::check::PRINCIPAL_BYTES_MAX;
 use waggle_domain::state::tables::{Key, ReadTables, Row, ShardKey, typed};
 use waggle_federation::outbound::feed_for;
@@ -261,7 +261,7 @@ impl Site {
         });
         let change = PeerName::change(row, record);
         self.engine
-            .execute(ShardId::META, Command::ChangeSignIn(Box::new(change)))
+            .execute(ShardId::META, ClusterCommand::ChangeSignIn(Box::new(change)))
             .await
     }
 }

@@ -14,7 +14,7 @@ use waggle_domain::governance::policy::{Pattern, Policies, Policy};
 use waggle_domain::governance::projects::Projects;
 use waggle_domain::governance::quota;
 use waggle_domain::graph::transcript::settings;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{ClusterCommand, Command, ShardCommand};
 use waggle_domain::state::tables::typed;
 use waggle_federation::Directory;
 use waggle_proto::wire::federation::call::Kind;
@@ -187,7 +187,11 @@ impl Site {
         } else if policy != current {
             policy.version += 1;
             self.engine
-                .execute_as(by, ShardId::META, Command::SetClusterPolicy(policy))
+                .execute_as(
+                    by,
+                    ShardId::META,
+                    Command::Shard(ShardCommand::SetClusterPolicy(policy)),
+                )
                 .await?;
             tracing::info!("installed the [transcripts] section of a configuration file as the cluster's policy");
         }
@@ -210,7 +214,7 @@ impl Site {
                 .cloned()
         };
         if tombstone(self.refresh().await?).is_none() {
-            let command = Command::DeleteTenant(tenant.clone());
+            let command = Command::Cluster(ClusterCommand::DeleteTenant(tenant.clone()));
             self.engine.execute_as(by, ShardId::META, command).await?;
             tracing::info!(by, %tenant, "deleted a tenant");
         }
@@ -238,7 +242,7 @@ impl Site {
             let mut policy = directory.policies.get(tenant).cloned().unwrap_or_default();
             change(&mut policy);
             policy.version += 1;
-            Ok(Command::SetPolicy(tenant.clone(), policy))
+            Ok(Command::Cluster(ClusterCommand::SetPolicy(tenant.clone(), policy)))
         });
         let policy = committed.await?.policies.get(tenant).cloned().unwrap_or_default();
         self.install_policy(tenant, &policy).await?;
@@ -273,7 +277,7 @@ impl Site {
         file.apply_to(&mut policy);
         if policy != current {
             policy.version += 1;
-            let command = Command::SetClusterPolicy(policy.clone());
+            let command = Command::Shard(ShardCommand::SetClusterPolicy(policy.clone()));
             self.engine.execute_as(by, ShardId::META, command).await?;
         }
         warnings.extend(Box::pin(self.follow_cluster_policy(by, &current)).await?);
@@ -357,7 +361,7 @@ impl Site {
                 .engine
                 .few_rows(shard, |_, tables| typed::cluster_policy(tables).version);
             if installed.await? < policy.version {
-                let result = self.engine.execute(shard, Command::SetClusterPolicy(policy)).await;
+                let result = self.engine.execute(shard, ShardCommand::SetClusterPolicy(policy)).await;
                 // A conflict means that this version or a newer one arrived meanwhile.
                 result.or_else(|error| {
                     if error.is_version_conflict() {

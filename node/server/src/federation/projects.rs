@@ -10,7 +10,7 @@ use waggle_domain::federation::{Share, Sharing};
 use waggle_domain::governance::members::{Entries, Member};
 use waggle_domain::governance::policy::{Pattern, Policies, Policy};
 use waggle_domain::governance::projects::{Circumstances, Edit, Projects, Refusal, Report};
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{ClusterCommand, Command};
 use waggle_federation::Directory;
 use waggle_proto::wire::federation::call::Kind;
 use waggle_proto::wire::{EditedProjects, PolicyReply};
@@ -106,7 +106,10 @@ impl Site {
             if request.first.is_some() || edited.policy != directory.policies.get(tenant).cloned().unwrap_or_default() {
                 edited.policy.version += 1;
                 if !self
-                    .try_commit(by, Command::SetPolicy(tenant.clone(), edited.policy.clone()))
+                    .try_commit(
+                        by,
+                        Command::Cluster(ClusterCommand::SetPolicy(tenant.clone(), edited.policy.clone())),
+                    )
                     .await?
                 {
                     continue;

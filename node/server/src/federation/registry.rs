@@ -7,7 +7,7 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::{NodeState, ShardId};
 use waggle_domain::federation::{Peer, Sites, check_site_name};
 use waggle_domain::governance::policy::Policy;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{ClusterCommand, Command};
 use waggle_domain::state::tables::{Row, typed};
 use waggle_federation::tls::SiteKey;
 use waggle_federation::{Code, Directory, connect, invitation};
@@ -111,7 +111,7 @@ impl Site {
             let mut sites = directory.sites.clone();
             sites.version += 1;
             change(&mut sites)?;
-            Ok(Command::SetSites(sites))
+            Ok(Command::Cluster(ClusterCommand::SetSites(sites)))
         })
         .await
     }

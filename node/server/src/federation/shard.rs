@@ -10,7 +10,7 @@ use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::federation::{Action, Federate, FederationKey, RecordKey, Rules};
 use waggle_domain::governance::policy::Policy;
 use waggle_domain::graph::memory::Vector;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::TenantCommand;
 use waggle_domain::state::federation_rows::FederationRow;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_federation::inbound::{Receiver, compare};
@@ -124,7 +124,7 @@ impl Feed<'_> {
         };
         self.site
             .engine
-            .execute(self.shard, Command::Federate(Box::new(command)))
+            .execute(self.shard, TenantCommand::Federate(Box::new(command)))
             .await
     }
 
@@ -160,7 +160,7 @@ impl Feed<'_> {
         {
             self.site
                 .engine
-                .execute(self.shard, Command::InstallPolicy(self.tenant.clone(), policy))
+                .execute(self.shard, TenantCommand::InstallPolicy(self.tenant.clone(), policy))
                 .await?;
         }
         let name = self.site.directory().sites.name.clone();

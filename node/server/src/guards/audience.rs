@@ -7,7 +7,7 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::MemoryAttributes;
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::graph::record::Record;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::TenantCommand;
 use waggle_domain::state::guards::Permission;
 use waggle_domain::state::tables::Form;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -15,10 +15,10 @@ use waggle_domain::state::tables::typed::TenantRows;
 use crate::call::{Call, ReadAccess};
 use crate::error::CallError;
 
-pub(crate) async fn mark(call: &Call, mut command: Command) -> Result<Command, CallError> {
+pub(crate) async fn mark(call: &Call, mut command: TenantCommand) -> Result<TenantCommand, CallError> {
     let is_for_team = call.is_for_team;
     let whole = call.with_access(ReadAccess::WholeTenant);
-    if let Command::ImportRecords(import) = &command {
+    if let TenantCommand::ImportRecords(import) = &command {
         let may_reach = |record: &Record| {
             record
                 .project()
@@ -38,8 +38,8 @@ pub(crate) async fn mark(call: &Call, mut command: Command) -> Result<Command, C
     };
     let key = name_key(project);
     let new = match &mut command {
-        Command::Curate(curate) => &mut curate.remember.memories,
-        Command::CurateNotes(notes) => &mut notes.curate.remember.memories,
+        TenantCommand::Curate(curate) => &mut curate.remember.memories,
+        TenantCommand::CurateNotes(notes) => &mut notes.curate.remember.memories,
         other => super::new_memories(other),
     };
     if is_for_team || is_all_users(&key) {
@@ -77,8 +77,8 @@ fn is_read_by_end_users(rows: TenantRows<'_>, statement: Fingerprint, now: Milli
         .is_empty()
 }
 
-fn mark_import(rows: TenantRows<'_>, mut command: Command, is_for_team: bool) -> Command {
-    let Command::ImportRecords(import) = &mut command else {
+fn mark_import(rows: TenantRows<'_>, mut command: TenantCommand, is_for_team: bool) -> TenantCommand {
+    let TenantCommand::ImportRecords(import) = &mut command else {
         return command;
     };
     for record in &mut import.records {

@@ -5,7 +5,7 @@ use waggle_config::limits::MESSAGE_BYTES_MAX;
 use waggle_domain::base::id::{TenantId, TurnId};
 use waggle_domain::base::scope::namespace_of;
 use waggle_domain::graph::transcript::settings;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::TenantCommand;
 use waggle_domain::state::guards::Permission;
 
 use crate::call::Call;
@@ -59,7 +59,7 @@ async fn cap_of(call: &Call, namespace: &str) -> Result<u64, CallError> {
 }
 
 /// Refuses a command with a new turn that could not be replayed.
-pub(crate) async fn check_cap(call: &Call, command: &Command) -> Result<(), CallError> {
+pub(crate) async fn check_cap(call: &Call, command: &TenantCommand) -> Result<(), CallError> {
     let guards = command.guards();
     let size = guards.largest_turn as u64;
     let namespace = match guards.permission {

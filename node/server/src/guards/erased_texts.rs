@@ -10,7 +10,7 @@ use waggle_domain::base::id::TenantId;
 use waggle_domain::governance::audit::{Activity, Audit, Chain, Step};
 use waggle_domain::governance::erasure::text::{ErasedText, Matcher};
 use waggle_domain::governance::erasure::{self, Erasure};
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{Command, ShardCommand, TenantCommand};
 use waggle_domain::state::min_format::upgrade_required;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::redaction::ErasedTexts;
@@ -61,11 +61,11 @@ pub(crate) fn audit_command(tenant: &TenantId, texts: &ErasedTexts, importer: &s
     let mut activity = Activity::new("erase.matched", "create", "erased_text").on(matches.keys());
     activity = activity.count("matches", matches.values().sum());
     importer.clone_into(&mut activity.actor);
-    Some(Command::Audit(Box::new(Audit {
+    Some(Command::Shard(ShardCommand::Audit(Box::new(Audit {
         tenant: tenant.clone(),
         chain: Chain::Data,
         step: Step::Append(vec![activity]),
-    })))
+    }))))
 }
 
 pub(crate) async fn audit(call: &Call, texts: &ErasedTexts) -> Result<(), CallError> {
@@ -75,8 +75,8 @@ pub(crate) async fn audit(call: &Call, texts: &ErasedTexts) -> Result<(), CallEr
     }
 }
 
-pub(crate) fn keep_command(tenant: &TenantId, records: Vec<ErasedText>) -> Command {
-    Command::Erasure(Box::new(Erasure {
+pub(crate) fn keep_command(tenant: &TenantId, records: Vec<ErasedText>) -> TenantCommand {
+    TenantCommand::Erasure(Box::new(Erasure {
         tenant: tenant.clone(),
         step: erasure::Step::KeepTexts(records),
     }))

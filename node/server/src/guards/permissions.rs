@@ -8,7 +8,7 @@ use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::permissions::{Permissions, Right};
 use waggle_domain::graph::transcript::{Counters, TenantState};
 use waggle_domain::state::clear::{Clear, ClearTarget};
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::TenantCommand;
 use waggle_domain::state::guards::{Permission, Stored};
 use waggle_domain::state::outcome::{Outcome, Rejection};
 use waggle_domain::state::tables::typed::TenantRows;
@@ -28,7 +28,7 @@ pub(crate) fn needs_unrestricted() -> CallError {
 
 /// Refuses a command unless the caller may write to everything that it names. Returns the first outcome of a repeated
 /// deletion, whose link can no longer be checked.
-pub(crate) async fn authorize(call: &Call, command: &Command) -> Result<Option<Outcome>, CallError> {
+pub(crate) async fn authorize(call: &Call, command: &TenantCommand) -> Result<Option<Outcome>, CallError> {
     let access = WriteAccess::of(call).await?;
     let items = match command.guards().permission {
         Permission::Project(project) => return access.require(project).map(|()| None),
@@ -36,7 +36,7 @@ pub(crate) async fn authorize(call: &Call, command: &Command) -> Result<Option<O
         Permission::Unrestricted => {
             return match (command, &call.rights.viewer.end_user) {
                 (
-                    Command::Clear(Clear {
+                    TenantCommand::Clear(Clear {
                         target: ClearTarget::Project(name),
                         ..
                     }),
@@ -50,7 +50,7 @@ pub(crate) async fn authorize(call: &Call, command: &Command) -> Result<Option<O
     let found = call.read(move |_, rows| Ok(projects_of(rows, &items))).await?;
     let projects = match found {
         Ok(projects) => projects,
-        Err(missing) if matches!(command, Command::DeleteLink { .. }) => {
+        Err(missing) if matches!(command, TenantCommand::DeleteLink { .. }) => {
             return call.first_outcome().await?.map(Some).ok_or_else(|| missing.into());
         }
         Err(missing) => return Err(missing.into()),

@@ -8,7 +8,7 @@ use waggle_domain::base::time::{Millis, Stamp};
 use waggle_domain::governance::approval::Review;
 use waggle_domain::graph::attributes::Placement;
 use waggle_domain::graph::memory::{Memory, State};
-use waggle_domain::state::command::{Command, Entry, NewMemory};
+use waggle_domain::state::command::{Entry, NewMemory, TenantCommand};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_recall::briefing::is_suggestion;
 
@@ -33,11 +33,11 @@ impl Change<'_> {
 
 /// Refuses an agent's command that pins a line, changes a pinned one, or reopens a retired rule. A statement that would end a
 /// pinned line by its words alone is stored without that effect.
-pub(crate) async fn protect(call: &Call, mut command: Command) -> Result<Command, CallError> {
+pub(crate) async fn protect(call: &Call, mut command: TenantCommand) -> Result<TenantCommand, CallError> {
     if !call.is_agent {
         return Ok(command);
     }
-    let (caller, is_update) = (call.clone(), matches!(command, Command::UpdateMemory(_)));
+    let (caller, is_update) = (call.clone(), matches!(command, TenantCommand::UpdateMemory(_)));
     let objection = move |change: &Change<'_>| of_pin(change).or_else(|| of_retirement(change, &caller, is_update));
     if find(call, &command, objection.clone()).await?.is_none() {
         return Ok(command);
@@ -45,7 +45,7 @@ pub(crate) async fn protect(call: &Call, mut command: Command) -> Result<Command
     for new in new_memories(&mut command) {
         new.statement.ends.clear();
     }
-    if let Command::UpdateMemory(update) = &mut command {
+    if let TenantCommand::UpdateMemory(update) = &mut command {
         update.statement.iter_mut().for_each(|statement| statement.ends.clear());
     }
     match find(call, &command, objection).await? {
@@ -55,7 +55,7 @@ pub(crate) async fn protect(call: &Call, mut command: Command) -> Result<Command
 }
 
 /// Takes from the sentences of a coding conversation what would end a line. A suggestion ends only other suggestions.
-pub(crate) async fn spare_lines(call: &Call, mut command: Command) -> Result<Command, CallError> {
+pub(crate) async fn spare_lines(call: &Call, mut command: TenantCommand) -> Result<TenantCommand, CallError> {
     let may_end = |new: &NewMemory| !new.statement.ends.is_empty() || new.valid_to.is_some();
     let ends_line = |change: &Change<'_>| {
         let (old, new) = change.old.as_ref().zip(change.new.as_ref())?;
@@ -72,7 +72,7 @@ pub(crate) async fn spare_lines(call: &Call, mut command: Command) -> Result<Com
 /// The first result of `look` among the changes that a command would make, if need be after its approval.
 async fn find<T: Send + 'static>(
     call: &Call,
-    command: &Command,
+    command: &TenantCommand,
     look: impl Fn(&Change<'_>) -> Option<T> + Send + 'static,
 ) -> Result<Option<T>, CallError> {
     let (shard, tenant, principal, command) =
@@ -86,7 +86,7 @@ async fn find<T: Send + 'static>(
                     stamp: Stamp { wall: now, logical: 0 },
                     principal,
                     request: None,
-                    command: Command::Reviewed(Review::Waived, Box::new(command)),
+                    command: TenantCommand::Reviewed(Review::Waived, Box::new(command)).into(),
                 };
                 let changed = apply(&mut copy, &entry).effects.changed;
                 let after = TenantRows::new(&copy, &tenant);

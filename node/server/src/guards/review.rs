@@ -13,7 +13,7 @@ use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::record::Record;
 use waggle_domain::graph::transcript::storage::TurnChange;
 use waggle_domain::state::clear::ClearTarget;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::TenantCommand;
 use waggle_domain::state::guards::{self, Permission};
 use waggle_domain::state::handoff::StoreMessages;
 use waggle_domain::state::min_format::upgrade_required;
@@ -24,23 +24,23 @@ use super::permissions::projects_of;
 use crate::call::{Call, ReadAccess};
 use crate::error::CallError;
 
-pub(crate) async fn decide(call: &Call, command: Command) -> Result<Command, CallError> {
+pub(crate) async fn decide(call: &Call, command: TenantCommand) -> Result<TenantCommand, CallError> {
     // The rule and its prompt have each been approved, and their link has no text.
-    if let Command::ChangeTurns(turns) = &command
+    if let TenantCommand::ChangeTurns(turns) = &command
         && let TurnChange::Link(links) = &turns.change
         && links
             .iter()
             .all(|link| link.evidence == link.evidence.for_prompt_link())
     {
-        return Ok(Command::Reviewed(Review::Waived, Box::new(command)));
+        return Ok(TenantCommand::Reviewed(Review::Waived, Box::new(command)));
     }
     let is_concerned = match command {
-        Command::ImportRecords(_) => call.rights.viewer.is_privileged,
-        Command::StoreMessages(_) | Command::RememberMessages(_) => true,
-        Command::DeleteMemory { .. } | Command::UndoCuration(_) | Command::ChangeTurns(_) => {
+        TenantCommand::ImportRecords(_) => call.rights.viewer.is_privileged,
+        TenantCommand::StoreMessages(_) | TenantCommand::RememberMessages(_) => true,
+        TenantCommand::DeleteMemory { .. } | TenantCommand::UndoCuration(_) | TenantCommand::ChangeTurns(_) => {
             !call.rights.viewer.is_privileged
         }
-        Command::Forget(ref forget) => forget.deletes() && !call.rights.viewer.is_privileged,
+        TenantCommand::Forget(ref forget) => forget.deletes() && !call.rights.viewer.is_privileged,
         _ => false,
     };
     if !is_concerned || !has_approvals(call).await? {
@@ -52,20 +52,20 @@ pub(crate) async fn decide(call: &Call, command: Command) -> Result<Command, Cal
         .read(move |engine, rows| {
             let is_foreign = |id: &MemoryId| is_foreign_memory(&caller, rows, *id);
             let review = match &command {
-                Command::ImportRecords(_) | Command::RememberMessages(_) => Review::Waived,
-                Command::StoreMessages(store) => match waiting(&caller, rows, store, engine.now(rows)) {
+                TenantCommand::ImportRecords(_) | TenantCommand::RememberMessages(_) => Review::Waived,
+                TenantCommand::StoreMessages(store) => match waiting(&caller, rows, store, engine.now(rows)) {
                     Some(id) => return Err(Rejection::PendingApproval { id }.into()),
                     None => Review::Required,
                 },
-                Command::DeleteMemory { id, .. } if is_foreign(id) => Review::Required,
-                Command::Forget(forget)
+                TenantCommand::DeleteMemory { id, .. } if is_foreign(id) => Review::Required,
+                TenantCommand::Forget(forget)
                     if forget.memories.iter().any(is_foreign)
                         || forget.turns.iter().any(|id| is_foreign_turn(&caller, rows, *id)) =>
                 {
                     Review::Required
                 }
-                Command::UndoCuration(undo) if undo.memories.iter().any(is_foreign) => Review::Required,
-                Command::ChangeTurns(turns) => match &turns.change {
+                TenantCommand::UndoCuration(undo) if undo.memories.iter().any(is_foreign) => Review::Required,
+                TenantCommand::ChangeTurns(turns) => match &turns.change {
                     TurnChange::Delete(ids) if ids.iter().any(|id| is_foreign_turn(&caller, rows, *id)) => {
                         Review::Required
                     }
@@ -73,13 +73,13 @@ pub(crate) async fn decide(call: &Call, command: Command) -> Result<Command, Cal
                 },
                 _ => return Ok(command),
             };
-            Ok(Command::Reviewed(review, Box::new(command)))
+            Ok(TenantCommand::Reviewed(review, Box::new(command)))
         })
         .await
 }
 
 /// Before format 10, apply holds a write only by its namespace. One that must wait under another name of its project is refused.
-pub(crate) async fn refuse_if_not_holdable(call: &Call, command: &Command) -> Result<(), CallError> {
+pub(crate) async fn refuse_if_not_holdable(call: &Call, command: &TenantCommand) -> Result<(), CallError> {
     let format = call.engine.placement.load().format;
     if format >= FormatVersion::TENTH || call.rights.viewer.is_privileged || !has_approvals(call).await? {
         return Ok(());
@@ -88,7 +88,7 @@ pub(crate) async fn refuse_if_not_holdable(call: &Call, command: &Command) -> Re
     let (mut projects, mut items) = (BTreeSet::new(), Vec::new());
     match (command, guards.permission) {
         _ if guards.approval == guards::Approval::Immediate => return Ok(()),
-        (Command::ImportRecords(import), _) => {
+        (TenantCommand::ImportRecords(import), _) => {
             projects.extend(import.records.iter().filter_map(Record::project).map(name_key));
         }
         (_, Permission::Project(project)) => projects.extend([name_key(project)]),

@@ -9,7 +9,7 @@ use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::viewer::Viewer;
 use waggle_domain::graph::record::Record;
 use waggle_domain::state::clear::ClearTarget;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::TenantCommand;
 use waggle_domain::state::guards::{Permission, Redaction, Stored};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire;
@@ -28,14 +28,14 @@ pub(crate) fn read(viewer: wire::Viewer) -> Viewer {
     }
 }
 
-pub(crate) async fn authorize(call: &Call, command: &Command) -> Result<(), CallError> {
+pub(crate) async fn authorize(call: &Call, command: &TenantCommand) -> Result<(), CallError> {
     if call.rights.viewer.is_privileged {
         return Ok(());
     }
     let guards = command.guards();
     match (command, guards.permission) {
-        (Command::ImportRecords(import), _) => authorize_import(call, &import.records).await,
-        (Command::Clear(clear), Permission::Unrestricted) => authorize_clear(call, &clear.target).await,
+        (TenantCommand::ImportRecords(import), _) => authorize_import(call, &import.records).await,
+        (TenantCommand::Clear(clear), Permission::Unrestricted) => authorize_clear(call, &clear.target).await,
         (_, Permission::Project(project)) => {
             let access = WriteAccess::of(call).await?;
             access.require(project)?;
@@ -45,7 +45,7 @@ pub(crate) async fn authorize(call: &Call, command: &Command) -> Result<(), Call
             Ok(())
         }
         // It connects nothing, so its items may be of personal and other projects.
-        (Command::Forget(_), Permission::Items(items)) => {
+        (TenantCommand::Forget(_), Permission::Items(items)) => {
             for item in items {
                 authorize_items(call, vec![item], command).await?;
             }
@@ -82,9 +82,9 @@ fn keys_of(rows: TenantRows<'_>, items: &[Stored]) -> (BTreeSet<String>, bool) {
     )
 }
 
-async fn authorize_items(call: &Call, items: Vec<Stored>, command: &Command) -> Result<(), CallError> {
-    let joins = matches!(command, Command::StoreLink(_) | Command::Canonicalize(_));
-    let rewords = matches!(command, Command::UpdateMemory(update)
+async fn authorize_items(call: &Call, items: Vec<Stored>, command: &TenantCommand) -> Result<(), CallError> {
+    let joins = matches!(command, TenantCommand::StoreLink(_) | TenantCommand::Canonicalize(_));
+    let rewords = matches!(command, TenantCommand::UpdateMemory(update)
         if update.label.is_some() || update.content.is_some() || update.metadata.is_some());
     let all = call.with_access(ReadAccess::WholeTenant);
     let find = |items: Vec<Stored>| all.read_few(move |_, rows| Ok(keys_of(rows, &items)));

@@ -6,7 +6,7 @@ use std::time::Duration;
 use waggle_domain::base::id::{RequestId, TenantId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::ShardCommand;
 use waggle_domain::state::tables::{Key, ShardKey};
 
 use super::{Job, Round, Scope};
@@ -45,7 +45,7 @@ async fn expire(engine: &Arc<Engine>, shard: ShardId, before: Millis) -> Result<
         if !due.await? {
             break;
         }
-        engine.execute(shard, Command::ExpireRequests { before }).await?;
+        engine.execute(shard, ShardCommand::ExpireRequests { before }).await?;
     }
     Ok(())
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use waggle_domain::base::id::{Item, Principal, TenantId};
 use waggle_domain::cluster::meta::ShardId;
-use waggle_domain::state::command::{AttachVectors, Command, LateVector};
+use waggle_domain::state::command::{AttachVectors, Command, LateVector, TenantCommand};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_recall::encoder::Divided;
 
@@ -157,10 +157,10 @@ async fn attach_batch(
     let Some(items) = embed(engine, tenant, texts).await else {
         return Ok(Attached::None);
     };
-    let command = Command::AttachVectors(AttachVectors {
+    let command = Command::Tenant(TenantCommand::AttachVectors(AttachVectors {
         tenant: tenant.clone(),
         items,
-    });
+    }));
     engine.execute(shard, command).await?;
     *cursor = last_turn.or(after);
     Ok(Attached::Some)

@@ -11,7 +11,7 @@ use std::time::Duration;
 use waggle_config::checked::embedding::EmbeddingConfig;
 use waggle_domain::base::id::{Item, TenantId};
 use waggle_domain::cluster::meta::ShardId;
-use waggle_domain::state::command::{AttachVectors, Command, RequeueVectors};
+use waggle_domain::state::command::{AttachVectors, Command, RequeueVectors, TenantCommand};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_recall::cache::Home;
 
@@ -151,10 +151,10 @@ async fn scan_tenant(engine: &Arc<Engine>, shard: ShardId, tenant: &TenantId) ->
         }
         let is_first = queued == 0;
         queued += items.len();
-        let command = Command::RequeueVectors(RequeueVectors {
+        let command = Command::Tenant(TenantCommand::RequeueVectors(RequeueVectors {
             tenant: tenant.clone(),
             items,
-        });
+        }));
         // The old vectors stay until the new model has worked once, so a wrong setting costs nothing.
         if engine.has_no_room(shard) || (is_first && !engine.embedder.works().await) {
             return Ok(false);

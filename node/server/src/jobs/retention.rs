@@ -12,7 +12,7 @@ use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::governance::erasure::retention::{Retention, Run, Spared};
 use waggle_domain::governance::erasure::{Erasure, Step};
 use waggle_domain::query::erasure::expiry::{self, Plan};
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::TenantCommand;
 use waggle_domain::state::tables::typed::TenantRows;
 
 use super::scrub::Scrubs;
@@ -60,8 +60,8 @@ impl Job for RetentionRuns {
     }
 }
 
-pub(crate) fn command(tenant: &TenantId, step: Step) -> Command {
-    Command::Erasure(Box::new(Erasure {
+pub(crate) fn command(tenant: &TenantId, step: Step) -> TenantCommand {
+    TenantCommand::Erasure(Box::new(Erasure {
         tenant: tenant.clone(),
         step,
     }))

@@ -12,7 +12,7 @@ use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::governance::policy::Policies;
 use waggle_domain::graph::transcript::settings;
 use waggle_domain::graph::transcript::storage::{Body, COMPRESS_BYTES_MIN, ChangeTurns, Queue, Queued, TurnChange};
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::TenantCommand;
 use waggle_domain::state::tables::typed::{self, TenantRows};
 use waggle_proto::wire::{CallContext, SweepReport};
 
@@ -91,8 +91,8 @@ impl Job for Sweeps {
 }
 
 /// The command for a change to the turns of the call's tenant.
-pub(crate) fn command(call: &Call, change: TurnChange) -> Command {
-    Command::ChangeTurns(Box::new(ChangeTurns {
+pub(crate) fn command(call: &Call, change: TurnChange) -> TenantCommand {
+    TenantCommand::ChangeTurns(Box::new(ChangeTurns {
         tenant: call.tenant.clone(),
         change,
     }))

@@ -6,7 +6,7 @@ use std::time::Duration;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::TenantCommand;
 use waggle_domain::state::recovery::{Recovery, RecoveryStep, RemovalState};
 use waggle_domain::state::tables::typed::TenantRows;
 
@@ -19,8 +19,8 @@ use crate::error::CallError;
 const UNDO_KEPT: i64 = 14 * Millis::DAY;
 const PURGED_AT_ONCE: usize = 500;
 
-pub(crate) fn command(tenant: &TenantId, step: RecoveryStep) -> Command {
-    Command::Recovery(Box::new(Recovery {
+pub(crate) fn command(tenant: &TenantId, step: RecoveryStep) -> TenantCommand {
+    TenantCommand::Recovery(Box::new(Recovery {
         tenant: tenant.clone(),
         step,
     }))

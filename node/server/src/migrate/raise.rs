@@ -10,7 +10,7 @@ use std::time::Duration;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::cluster::meta::{Placement, ShardId};
 use waggle_domain::cluster::placement::upgrade;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{ClusterCommand, Command};
 
 use crate::engine::Engine;
 use crate::error::CallError;
@@ -67,7 +67,7 @@ impl Engine {
     /// Commits a placement with a later format. Returns false if the placement has changed meanwhile, as when a node has
     /// registered its release.
     pub(crate) async fn change_format(self: &Arc<Self>, next: &Placement) -> Result<bool, CallError> {
-        let command = Command::ChangePlacement(next.clone());
+        let command = Command::Cluster(ClusterCommand::ChangePlacement(next.clone()));
         match self.execute(ShardId::META, command).await {
             Err(error) if error.is_version_conflict() => return Ok(false),
             committed => committed?,

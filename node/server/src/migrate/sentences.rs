@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::Role;
-use waggle_domain::state::command::{AttachVectors, Command, LateVector};
+use waggle_domain::state::command::{AttachVectors, LateVector, TenantCommand};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_recall::cache::Home;
 
@@ -99,6 +99,8 @@ async fn attach(engine: &Arc<Engine>, home: &Home, turns: Vec<(TurnId, Vec<Strin
         tenant: home.tenant.clone(),
         items: items.collect(),
     };
-    engine.execute(home.shard, Command::AttachVectors(command)).await?;
+    engine
+        .execute(home.shard, TenantCommand::AttachVectors(command))
+        .await?;
     Ok(true)
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tonic::{Request, Response, Status};
 use waggle_domain::governance::approval::Decide;
 use waggle_domain::query::approvals::contents;
-use waggle_domain::state::command::{Command, Entry};
+use waggle_domain::state::command::{Command, Entry, TenantCommand};
 use waggle_domain::state::tables::Row;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::redaction::{Error, Pass};
@@ -59,7 +59,7 @@ async fn decide(engine: &Arc<Engine>, mut request: DecideApprovalRequest) -> Res
     let mut projects = approval.projects.clone();
     projects.push(approval.namespace.clone());
     let (request, _) = redaction::redact(&call, policies, projects, request).await?;
-    let command = Command::Decide(Decide {
+    let command = TenantCommand::Decide(Decide {
         tenant: call.tenant.clone(),
         id,
         approve: request.approve,
@@ -84,7 +84,7 @@ async fn decide(engine: &Arc<Engine>, mut request: DecideApprovalRequest) -> Res
         let approver = call.with_access(ReadAccess::ApprovedWrite);
         if let Some(held) = &held {
             Box::pin(super::prompt_links::after_approval(&approver, held)).await;
-            if let Command::UpdateMemory(update) = &held.command
+            if let Command::Tenant(TenantCommand::UpdateMemory(update)) = &held.command
                 && let Err(error) = Box::pin(super::repetitions::replace(&approver, update.id)).await
             {
                 tracing::warn!(
@@ -96,7 +96,7 @@ async fn decide(engine: &Arc<Engine>, mut request: DecideApprovalRequest) -> Res
         }
         if let Some(Entry {
             principal,
-            command: Command::StoreMessages(stored),
+            command: Command::Tenant(TenantCommand::StoreMessages(stored)),
             ..
         }) = held
         {
@@ -154,9 +154,11 @@ fn read(rows: TenantRows<'_>, request: &ApprovalsRequest) -> ApprovalsReply {
 fn without_hidden_words(rows: TenantRows<'_>, command: &Command) -> Command {
     let mut command = command.clone();
     let (scope, held) = match &mut command {
-        Command::Remember(remember) => (&remember.scope, Vec::from_iter(&mut remember.turns)),
-        Command::RememberLinked(linked) => (&linked.remember.scope, Vec::from_iter(&mut linked.remember.turns)),
-        Command::StoreMessages(store) => (
+        Command::Tenant(TenantCommand::Remember(remember)) => (&remember.scope, Vec::from_iter(&mut remember.turns)),
+        Command::Tenant(TenantCommand::RememberLinked(linked)) => {
+            (&linked.remember.scope, Vec::from_iter(&mut linked.remember.turns))
+        }
+        Command::Tenant(TenantCommand::StoreMessages(store)) => (
             &store.scope,
             Vec::from_iter(store.messages.iter_mut().map(|new| &mut new.turn)),
         ),
@@ -174,8 +176,8 @@ fn preview(rows: TenantRows<'_>, id: u64, command: &Command, mut bytes_left: usi
         ..Preview::default()
     };
     let deleted = match command {
-        Command::DeleteMemory { id, .. } => std::slice::from_ref(id),
-        Command::Forget(forget) => forget.memories.as_slice(),
+        Command::Tenant(TenantCommand::DeleteMemory { id, .. }) => std::slice::from_ref(id),
+        Command::Tenant(TenantCommand::Forget(forget)) => forget.memories.as_slice(),
         _ => &[],
     };
     let deleted = deleted

@@ -9,7 +9,7 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::governance::audit::{Audit, AuditRow, BATCH_EVENTS_MAX, Chain, Step};
 use waggle_domain::query::audit_log::Log;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{Command, ShardCommand};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::Row;
 use waggle_proto::log::{decode_audit, encode_row};
@@ -135,11 +135,11 @@ impl Target<'_> {
         let proposal = Proposal {
             principal,
             request: None,
-            command: Command::Audit(Box::new(Audit {
+            command: Command::Shard(ShardCommand::Audit(Box::new(Audit {
                 tenant: self.tenant.clone(),
                 chain: self.chain,
                 step,
-            })),
+            }))),
         };
         let timeout = self.engine.options.call_time_max;
         match self.engine.propose(self.shard, proposal, timeout).await?.outcome {

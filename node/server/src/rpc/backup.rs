@@ -12,7 +12,7 @@ use waggle_domain::base::id::TenantId;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::{Placement, ShardId};
 use waggle_domain::governance::audit::{Activity, Audit, CLUSTER_TENANT, Chain, Step};
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{Command, ShardCommand};
 use waggle_domain::state::moving::missing_units;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_domain::state::tables::{Key, Row, ShardKey, typed};
@@ -97,7 +97,7 @@ async fn begin(engine: &Arc<Engine>, by: &str, request: BeginBackupRequest) -> R
     for tenant in BTreeSet::from_iter(tenant_of(CLUSTER_TENANT)?.into_iter().chain(only)) {
         let step = Step::Append(vec![activity.clone()]);
         let chain = Chain::Control;
-        let command = Command::Audit(Box::new(Audit { tenant, chain, step }));
+        let command = Command::Shard(ShardCommand::Audit(Box::new(Audit { tenant, chain, step })));
         // A cluster whose disks are full needs its backup most, and one that waits to be raised may have no audit log yet.
         if !engine.has_no_room(ShardId::META) && placement.may_use(command.min_format()) {
             engine.execute_as(by, ShardId::META, command).await?;

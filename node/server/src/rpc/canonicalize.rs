@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use waggle_domain::state::command::{Canonicalize, Command};
+use waggle_domain::state::command::{Canonicalize, TenantCommand};
 use waggle_domain::state::outcome::Outcome;
 use waggle_proto::wire::{self, CanonicalizeReply, CanonicalizeRequest};
 
@@ -23,7 +23,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: CanonicalizeRequest) -
         memories: memories.collect::<Result<_, _>>()?,
         canonical: wire::memory_id("canonical_id", &request.canonical)?,
     };
-    let written = call.propose(Command::Canonicalize(command)).await?;
+    let written = call.propose(TenantCommand::Canonicalize(command)).await?;
     let Outcome::Canonicalized(done) = written.outcome else {
         return Err(CallError::halted(
             "merge memories",

@@ -13,7 +13,7 @@ use waggle_domain::graph::memory::Memory;
 use waggle_domain::query::federation::foreign::{clear_warning, sites_losing};
 use waggle_domain::query::ownership::outlives_session;
 use waggle_domain::state::clear::{Clear, ClearTarget, Cleared};
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::TenantCommand;
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::clear_request::What;
@@ -85,7 +85,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ClearRequest) -> Resul
         } else {
             call.step(number)
         };
-        let written = step.propose_always(Command::Clear(command)).await;
+        let written = step.propose_always(TenantCommand::Clear(command)).await;
         let written = written.map_err(|error| if number > 0 { error.after_a_part() } else { error })?;
         let Outcome::Cleared(done) = written.outcome else {
             return Err(CallError::halted(

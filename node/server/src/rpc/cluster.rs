@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use tonic::{Code, Request, Response, Status, Streaming};
 use waggle_domain::base::id::Principal;
 use waggle_domain::cluster::meta::{KeyId, ShardId};
-use waggle_domain::state::command::{Command, JoinNode};
+use waggle_domain::state::command::{ClusterCommand, Command, JoinNode};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::typed;
 use waggle_proto::wire::cluster_service_server::ClusterService;
@@ -45,7 +45,7 @@ impl ClusterCalls {
         let proposal = Proposal {
             principal: Principal(format!("node:{}", node.0)),
             request: None,
-            command: Command::JoinNode(Box::new(join)),
+            command: Command::Cluster(ClusterCommand::JoinNode(Box::new(join))),
         };
         let proposed = self
             .engine

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use waggle_domain::base::kind::{Origin, Relationship};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::VectorDraft;
-use waggle_domain::state::command::{Command, NewLink, NewMemory, PIECES_MAX, Remember};
+use waggle_domain::state::command::{NewLink, NewMemory, PIECES_MAX, Remember, TenantCommand};
 use waggle_domain::state::outcome::{Outcome, Rejection, Remembered};
 use waggle_language::extract::{DraftLink, Extraction, decompose};
 use waggle_proto::wire::{self, DecomposeReply, DecomposeRequest};
@@ -60,7 +60,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: DecomposeRequest) -> R
         memories,
         links,
     };
-    let written = call.propose(Command::Remember(Box::new(command))).await?;
+    let written = call.propose(TenantCommand::Remember(Box::new(command))).await?;
     let Outcome::Remembered(remembered) = written.outcome else {
         return Err(CallError::halted("decompose", &"the outcome is of another command"));
     };

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use waggle_domain::base::id::TurnId;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::TenantCommand;
 use waggle_domain::state::outcome::{Outcome, Rejection};
 use waggle_proto::wire::{self, DeleteMemoryReply, DeleteMemoryRequest};
 
@@ -49,7 +49,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: DeleteMemoryRequest) -
     }
     Box::pin(super::forget::hide_repetitions(&call, id)).await?;
     let written = call
-        .propose_always(Command::DeleteMemory {
+        .propose_always(TenantCommand::DeleteMemory {
             tenant: call.tenant.clone(),
             id,
             expected_version: request.expected_version,

@@ -10,7 +10,7 @@ use moka::sync::Cache;
 use waggle_documents::Guards;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::governance::permissions::Right;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::TenantCommand;
 use waggle_domain::state::sections::ChangeSections;
 use waggle_formats::vault::documents::{SOURCE_NAME_BYTES_MAX, Source};
 use waggle_proto::wire;
@@ -86,7 +86,7 @@ async fn propose(call: &Call, mut change: ChangeSections, batch: &mut Option<u64
     }
     let removed = change.removed.first().copied();
     let adds_nothing = change.adds_nothing();
-    let command = Command::ChangeSections(Box::new(change));
+    let command = TenantCommand::ChangeSections(Box::new(change));
     // Planning again makes a repetition harmless.
     let call = call.without_request();
     if adds_nothing {

@@ -16,7 +16,7 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::Placement;
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::graph::transcript::Turn;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::TenantCommand;
 use waggle_domain::state::forget::{WatchChange, Watches};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::passage::PassageFinder;
@@ -223,7 +223,7 @@ pub(super) async fn handle(call: &Call, named: Vec<MemoryId>, reason: Reason) ->
     if deletes || !plan.command.hidden.is_empty() {
         let writer = if is_retry { call.without_request() } else { call.clone() };
         written = writer
-            .propose_always(Command::Forget(Box::new(plan.command.clone())))
+            .propose_always(TenantCommand::Forget(Box::new(plan.command.clone())))
             .await
             .map(drop);
     }

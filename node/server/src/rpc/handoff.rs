@@ -15,7 +15,7 @@ use waggle_domain::base::kind::Role;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::graph::memory::VectorDraft;
-use waggle_domain::state::command::{Command, NewTurn};
+use waggle_domain::state::command::{NewTurn, TenantCommand};
 use waggle_domain::state::handoff::{NewMessage, StoreMessages, Windows, windows};
 use waggle_domain::state::outcome::Outcome;
 use waggle_proto::wire::{self, HandoffReply, HandoffRequest};
@@ -221,7 +221,10 @@ impl Handoff {
             namespace: super::store_memory::namespace_of(&self.scope.project),
             messages,
         };
-        let written = self.call.propose(Command::StoreMessages(Box::new(command))).await?;
+        let written = self
+            .call
+            .propose(TenantCommand::StoreMessages(Box::new(command)))
+            .await?;
         match written.outcome {
             Outcome::MessagesStored { turns, written } => {
                 self.reply.records_written += written;

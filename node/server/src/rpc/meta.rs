@@ -9,7 +9,7 @@ use std::time::Duration;
 use tonic::{Request, Response, Status};
 use waggle_domain::base::id::{Principal, TenantId};
 use waggle_domain::cluster::meta::{KeyId, ShardId, Tenant};
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{ClusterCommand, Command};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::{ReadTables, typed};
 use waggle_proto::wire::meta_service_server::MetaService;
@@ -278,7 +278,8 @@ impl MetaService for MetaCalls {
         if !existed {
             self.check_room_for_a_tenant(term).await?;
         }
-        self.propose(request.principal, Command::CreateTenant(tenant)).await?;
+        self.propose(request.principal, ClusterCommand::CreateTenant(tenant).into())
+            .await?;
         if !existed {
             self.tenants.add(term);
         }
@@ -373,10 +374,11 @@ impl MetaService for MetaCalls {
         };
         self.propose(
             request.principal,
-            Command::RevokeKey {
+            ClusterCommand::RevokeKey {
                 id: id.clone(),
                 of_tenant,
-            },
+            }
+            .into(),
         )
         .await?;
         let stored = self
@@ -399,11 +401,11 @@ impl MetaService for MetaCalls {
         }
         let new = wire::key_of(info, successor.secret_hash).map_err(CallError::from)?;
         let (new_id, old_id) = (new.id.clone(), KeyId(request.old_key_id));
-        let command = Command::RotateKey {
+        let command = Command::Cluster(ClusterCommand::RotateKey {
             new,
             old: old_id.clone(),
             old_expires_at: waggle_domain::base::time::Millis(request.old_expires_at),
-        };
+        });
         self.propose(successor.principal, command).await?;
         let (new, old) = (self.key(new_id).await?, self.key(old_id).await?);
         Ok(Response::new(wire::RotateKeyReply {

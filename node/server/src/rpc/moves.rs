@@ -8,7 +8,7 @@ use waggle_domain::cluster::meta::{Placement, ShardId};
 use waggle_domain::cluster::placement::Refused;
 use waggle_domain::cluster::placement::moves::{self, MoveState};
 use waggle_domain::cluster::unit::{MoveId, Unit};
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{ClusterCommand, Command};
 use waggle_domain::state::outcome::{Outcome, Rejection};
 use waggle_domain::state::tables::typed;
 use waggle_proto::wire::{self, AbortMoveRequest, ListMovesReply, MoveInfo, StartMoveRequest};
@@ -91,7 +91,7 @@ async fn change(
         let proposal = Proposal {
             principal: Principal(principal.to_owned()),
             request: None,
-            command: Command::ChangePlacement(next.clone()),
+            command: Command::Cluster(ClusterCommand::ChangePlacement(next.clone())),
         };
         match engine
             .propose(ShardId::META, proposal, engine.options.call_time_max)

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use waggle_domain::base::id::MemoryId;
-use waggle_domain::state::command::{Command, NoteUse};
+use waggle_domain::state::command::{NoteUse, TenantCommand};
 use waggle_domain::state::outcome::Outcome;
 use waggle_proto::wire::{self, NoteUseReply, NoteUseRequest};
 
@@ -35,7 +35,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: NoteUseRequest) -> Res
     if memories.is_empty() {
         return Ok(NoteUseReply {});
     }
-    let command = Command::NoteUse(NoteUse {
+    let command = TenantCommand::NoteUse(NoteUse {
         tenant: call.tenant.clone(),
         day,
         memories,

@@ -7,7 +7,7 @@ use waggle_domain::base::kind::{Origin, Role};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::{PASTED, VectorDraft};
 use waggle_domain::graph::speaker;
-use waggle_domain::state::command::{Command, NewLink, NewTurn, Remember};
+use waggle_domain::state::command::{NewLink, NewTurn, Remember, TenantCommand};
 use waggle_domain::state::outcome::{Outcome, Remembered};
 use waggle_language::extract::{ExtractInput, Extraction, Speaker, extract};
 use waggle_language::quotation::{is_mostly_kept, unquoted};
@@ -133,7 +133,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
         memories,
         links,
     };
-    let written = match call.propose(Command::Remember(Box::new(command))).await {
+    let written = match call.propose(TenantCommand::Remember(Box::new(command))).await {
         // An approver would see only hidden words, so the caller must learn that the exchange is not kept.
         Err(error) if screened.is_refused() && error.is_pending_approval() => {
             Box::pin(screened.confirm(&call)).await;

@@ -11,7 +11,7 @@ use waggle_domain::base::id::{Principal, TenantId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::{JoinToken, KeyId, NodeId, NodeState, Placement, ShardId, Slot};
 use waggle_domain::cluster::placement::{self, growth};
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{ClusterCommand, Command};
 use waggle_domain::state::outcome::{Outcome, Rejection};
 use waggle_domain::state::tables::typed;
 use waggle_proto::wire::{
@@ -95,7 +95,13 @@ pub(super) async fn create_join_token(
         expires_at: Millis(request.expires_at),
         used_by: None,
     };
-    if let Outcome::Rejected(rejection) = propose(engine, &request.principal, Command::CreateJoinToken(token)).await? {
+    if let Outcome::Rejected(rejection) = propose(
+        engine,
+        &request.principal,
+        ClusterCommand::CreateJoinToken(token).into(),
+    )
+    .await?
+    {
         return Err(rejection.into());
     }
     let placement = newest(engine).await?;
@@ -129,7 +135,13 @@ pub(super) async fn set_node_state(
             let checked = placement::check_takers(&next, &|node| leader_eligibility::health(engine, node));
             checked.map_err(|refused| CallError::invalid("node", refused.0))?;
         }
-        match propose(engine, &request.principal, Command::ChangePlacement(next.clone())).await? {
+        match propose(
+            engine,
+            &request.principal,
+            ClusterCommand::ChangePlacement(next.clone()).into(),
+        )
+        .await?
+        {
             Outcome::Rejected(Rejection::VersionConflict { .. }) => {}
             Outcome::Rejected(rejection) => return Err(rejection.into()),
             _ => {
@@ -204,7 +216,7 @@ pub(super) async fn plan(engine: &Arc<Engine>, request: PlanClusterRequest) -> R
         if next.replication < now.replication {
             check_all_answer(engine, &now)?;
         }
-        match propose(engine, &request.principal, Command::ChangePlacement(next)).await? {
+        match propose(engine, &request.principal, ClusterCommand::ChangePlacement(next).into()).await? {
             Outcome::Rejected(Rejection::VersionConflict { .. }) => {}
             Outcome::Rejected(rejection) => return Err(rejection.into()),
             _ => return Ok(reply),
@@ -253,7 +265,13 @@ pub(super) async fn finalize_upgrade(
         if !changed {
             return Ok(reply);
         }
-        match propose(engine, &request.principal, Command::ChangePlacement(next.clone())).await? {
+        match propose(
+            engine,
+            &request.principal,
+            ClusterCommand::ChangePlacement(next.clone()).into(),
+        )
+        .await?
+        {
             Outcome::Rejected(Rejection::VersionConflict { .. }) => {}
             Outcome::Rejected(rejection) => return Err(rejection.into()),
             _ => {

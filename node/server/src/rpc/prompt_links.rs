@@ -13,7 +13,7 @@ use waggle_domain::graph::attributes::{Audience, MemoryAttributes};
 use waggle_domain::graph::memory::{Evidence, Memory, Vector};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::graph::transcript::storage::{ChangeTurns, TurnChange, TurnLink};
-use waggle_domain::state::command::{Command, Entry};
+use waggle_domain::state::command::{Command, Entry, TenantCommand};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::dialogue::is_question;
 use waggle_language::fragment::sentences;
@@ -243,8 +243,8 @@ pub(super) async fn after_rule(call: &Call, scope: &Scope, rule: MemoryId, writt
 /// For a write that has waited for approval, during which its episode may have ended.
 pub(super) async fn after_approval(approver: &Call, held: &Entry) {
     let remember = match &held.command {
-        Command::Remember(remember) => remember,
-        Command::RememberLinked(linked) => &linked.remember,
+        Command::Tenant(TenantCommand::Remember(remember)) => remember,
+        Command::Tenant(TenantCommand::RememberLinked(linked)) => &linked.remember,
         _ => return,
     };
     let mut requester = approver.clone();
@@ -295,7 +295,7 @@ async fn propose(call: &Call, link: TurnLink) -> Result<(), CallError> {
         change: TurnChange::Link(vec![link]),
     };
     call.without_request()
-        .propose(Command::ChangeTurns(Box::new(command)))
+        .propose(TenantCommand::ChangeTurns(Box::new(command)))
         .await
         .map(drop)
 }

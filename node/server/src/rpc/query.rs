@@ -1,12 +1,14 @@
-//! query_graph: fetches what [`waggle_recall::pipeline`] reads, and calls it.
+//! A search and a prompt's recall, and how both fetch what [`waggle_recall::pipeline`] reads.
 
-use std::cell::{Cell, OnceCell};
-use std::collections::BTreeMap;
+mod prompt;
+mod rerank;
+mod search;
+
 use std::sync::Arc;
 
 use parking_lot::RwLock;
 use waggle_config::limits::{DEPTH_MAX, EXPAND_DEPTH_MAX, NODES_MAX, QUERY_BYTES_MAX};
-use waggle_domain::base::id::{Item, Principal, TurnId};
+use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::owner::{PersonId, is_end_user, person_of};
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
@@ -15,16 +17,15 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::query_request::Mode;
 use waggle_proto::wire::{self, QueryReply, QueryRequest};
 use waggle_recall::index::{Candidates, Items, TenantIndex};
-use waggle_recall::pipeline::narrowing::{Narrowing, Writer};
-use waggle_recall::pipeline::phrases::{self, Phrases};
-use waggle_recall::pipeline::{self, Recall, Request, Searched, Source};
+use waggle_recall::pipeline::phrases;
+use waggle_recall::pipeline::{self, Purpose, Recall, Request, Source};
 use waggle_recall::rank::Tuning;
 
-use super::hits;
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::engine::indexes::{Cover, Reach};
 use crate::error::CallError;
+use rerank::Reranking;
 
 pub(super) const INDEX_WARMING: &str =
     "index_warming: the recall index is still loading, so results are incomplete; retry shortly";
@@ -33,24 +34,25 @@ pub(super) const INDEX_INCOMPLETE: &str = "index_incomplete: some projects or ol
 const PERIOD_ONLY: &str = "period_only: nothing matches the query's words, so the hits are everything from its period";
 const TURNS_CUT: &str =
     "list_cut: only the latest conversations were compared with the writer; name a project or use `in`";
-const RERANK_CUT: &str = "rerank_cut: the time for reranking ran out, so the last hits are in their original order";
-const RERANK_SKIPPED: &str = "rerank_skipped: the node is busy, so hits are in their original order";
-const PHRASE_MISSING: &str = "phrase_not_found: no line has the quoted words exactly, so this is an ordinary search";
-const PHRASE_TOO_COMMON: &str =
-    "phrase_too_common: too many lines may have the quoted words, so this is an ordinary search";
 const THREAD_BYTES_MAX: usize = 64 * 1024;
 
-pub(super) async fn handle(engine: &Arc<Engine>, request: QueryRequest) -> Result<QueryReply, CallError> {
-    recall(engine, request, true).await
-}
-
-/// For callers that order the hits by their own rules.
-pub(super) async fn without_reranking(engine: &Arc<Engine>, request: QueryRequest) -> Result<QueryReply, CallError> {
-    recall(engine, request, false).await
-}
-
-async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Result<QueryReply, CallError> {
+/// A search and a prompt's recall arrive in the same message, and are told apart only here.
+pub(super) async fn handle(engine: &Arc<Engine>, message: QueryRequest) -> Result<QueryReply, CallError> {
     let call = Call::new(engine, message.context.clone())?;
+    match message.first_prompt {
+        None => search::handle(&call, message, Reranking::Wanted).await,
+        Some(true) => prompt::handle(&call, message, Purpose::FirstPrompt).await,
+        Some(false) => prompt::handle(&call, message, Purpose::LaterPrompt).await,
+    }
+}
+
+/// A search for callers that order the hits by their own rules.
+pub(super) async fn without_reranking(engine: &Arc<Engine>, message: QueryRequest) -> Result<QueryReply, CallError> {
+    let call = Call::new(engine, message.context.clone())?;
+    search::handle(&call, message, Reranking::Unwanted).await
+}
+
+fn refuse_blank(message: &QueryRequest) -> Result<(), CallError> {
     if message.query.trim().is_empty()
         && message.kinds.is_empty()
         && message.tags.is_empty()
@@ -63,107 +65,7 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
     {
         return Err(CallError::invalid("query", "may be blank only with node_types or tags"));
     }
-    let metadata = message.metadata.clone();
-    let lists_news = message.lists_news;
-    let parses_query = message.parses_query;
-    let place = message.place.clone();
-    let writer = message.writer.clone().map(|writer| Writer {
-        authors: writer.authors.into_iter().map(Principal).collect(),
-        name: writer.name,
-    });
-    let mut deleter = None;
-    if message.only_deletable {
-        deleter = Some(crate::guards::access::WriteAccess::of(&call).await?);
-    }
-    let (mut request, fetched) = fetch(&call, message).await?;
-    call.read(move |engine, rows| {
-        request.now = engine.now(rows);
-        let index = fetched.index(engine)?;
-        super::filters::check_equality(&index.read(), rows, &request.scope, &metadata, request.now)?;
-        let reranker = engine
-            .reranker
-            .get()
-            .filter(|_| rerank && !request.query.trim().is_empty());
-        let has_idle_readers = engine.reads.has_spare();
-        let slot = reranker.and_then(|reranker| reranker.slots.try_acquire().ok().filter(|_| has_idle_readers));
-        let (began, was_cut) = (OnceCell::new(), Cell::new(false));
-        let model = |query: &str, text: &str| {
-            let now = engine.clock.monotonic();
-            let spent = now.saturating_sub(*began.get_or_init(|| now));
-            let in_time = reranker.filter(|reranker| spent < reranker.time_max);
-            was_cut.set(in_time.is_none());
-            in_time.map_or(f32::NEG_INFINITY, |reranker| reranker.model.score(query, text))
-        };
-        let source = Source {
-            reranker: slot.as_ref().map(|_| &model as pipeline::Reranker<'_>),
-            ..fetched.source(engine, rows, &index)
-        };
-        let mut narrowing = Narrowing::of(source, &request, &place, writer);
-        let mut phrases = Phrases::None;
-        if parses_query {
-            phrases = phrases::narrow(source, &request, &mut narrowing);
-        }
-        request.narrowing = narrowing.map(Arc::new);
-        let Searched {
-            recall,
-            threads,
-            similar,
-        } = pipeline::search(source, &request);
-        if lists_news && let Some(news) = pipeline::news::instead_of(source, &request, &recall) {
-            let warnings = fetched.warnings(&request, &news.recall, &index);
-            let mut listed = hits::of_news(engine, fetched.shard, rows, &request, news, warnings)?;
-            name_groups(&index.read(), &mut listed);
-            return Ok(listed);
-        }
-        let mut warnings = fetched.warnings(&request, &recall, &index);
-        let was_skipped = reranker.is_some() && slot.is_none() && recall.entries.len() > 1;
-        warnings.extend(was_skipped.then(|| RERANK_SKIPPED.to_owned()));
-        warnings.extend(was_cut.get().then(|| RERANK_CUT.to_owned()));
-        warnings.extend((phrases == Phrases::Missing).then(|| PHRASE_MISSING.to_owned()));
-        warnings.extend((phrases == Phrases::TooCommon).then(|| PHRASE_TOO_COMMON.to_owned()));
-        let mut reply = hits::reply(engine, fetched.shard, rows, &request, recall, warnings)?;
-        for (id, count) in similar {
-            let is_it = |memory: &wire::Memory| memory.id == id.bytes();
-            if let Some(hit) = reply
-                .nodes
-                .iter_mut()
-                .find(|hit| hit.memory.as_ref().is_some_and(is_it))
-            {
-                hit.similar = count;
-            }
-        }
-        if let Some(access) = &deleter {
-            super::forget::keep_deletable(rows, access, &mut reply);
-        }
-        let view = hits::View {
-            rows,
-            request: &request,
-        };
-        reply.threads = threads.iter().map(|thread| view.thread(thread)).collect();
-        if request.compact {
-            name_groups(&index.read(), &mut reply);
-        }
-        if request.first_prompt.is_some() || request.later_first {
-            reply
-                .nodes
-                .iter_mut()
-                .for_each(|hit| super::views::add_metadata(rows, hit));
-        }
-        Ok(reply)
-    })
-    .await
-}
-
-/// Chats about two products look alike, so each hit in a channel or a meeting says which one that is.
-fn name_groups(index: &TenantIndex, reply: &mut QueryReply) {
-    let mut known = BTreeMap::new();
-    let hits = reply.turns.iter_mut().filter(|turn| !turn.context);
-    for turn in hits.chain(reply.threads.iter_mut().filter_map(|thread| thread.turns.first_mut())) {
-        let scope = turn.scope.clone().unwrap_or_default();
-        let id = turn.turn_id.as_slice().try_into().map(TurnId::from_bytes);
-        let is_group = || id.is_ok_and(|id| pipeline::is_in_group(index, id));
-        turn.names_group = *known.entry((scope.project, scope.session_id)).or_insert_with(is_group);
-    }
+    Ok(())
 }
 
 /// What recall needs from outside the tenant's rows.
@@ -181,10 +83,13 @@ pub(super) struct Fetched {
 }
 
 /// Checks a request, waits for its read point and the index, embeds the query and asks Qdrant.
-pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request, Arc<Fetched>), CallError> {
+pub(super) async fn fetch(
+    call: &Call,
+    message: QueryRequest,
+    purpose: Purpose,
+) -> Result<(Request, Arc<Fetched>), CallError> {
     let (engine, shard) = (&call.engine, call.shard);
     let mut request = checked(&message, engine.clock.wall())?;
-    request.reader = message.first_prompt.map(|_| Arc::clone(&call.rights.viewer));
     // An explanation counts what the scope leaves out.
     let project_key = if request.explain {
         String::new()
@@ -223,10 +128,11 @@ pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request
     }
     let failure = engine.embedder.failure().filter(|_| request.vector.is_none());
     // A prompt has its own rule for what the model cannot read.
-    let is_question = request.first_prompt.is_none();
-    request
-        .vector
-        .take_if(|vector| is_question && pipeline::is_unknown_script(&vector.model, &request.query));
+    if purpose == Purpose::Search {
+        request
+            .vector
+            .take_if(|vector| pipeline::is_unknown_script(&vector.model, &request.query));
+    }
     if failure.is_some() && call.any_replica && !engine.shard(shard)?.leads() {
         return Err(CallError::not_leader(0));
     }
@@ -243,7 +149,7 @@ pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request
         None => None,
     };
     let earlier_work = match &call.rights.viewer.person {
-        Some(person) if message.shows_warnings && request.first_prompt.is_none() => {
+        Some(person) if message.shows_warnings && purpose == Purpose::Search => {
             let (person, key) = (person.clone(), request.scope.project_key());
             Box::pin(call.read_few(move |_, rows| Ok(earlier_work(rows, &person, &key)))).await?
         }
@@ -370,7 +276,6 @@ fn checked(message: &QueryRequest, now: Millis) -> Result<Request, CallError> {
     request.depth = message.max_depth.min(DEPTH_MAX as u32);
     request.expand_depth = message.expand_depth.min(EXPAND_DEPTH_MAX as u32);
     request.excerpt_bytes = message.excerpt_bytes.map(|bytes| bytes as usize);
-    request.first_prompt = message.first_prompt;
     request.thread_bytes = (message.thread_bytes as usize).min(THREAD_BYTES_MAX);
     request.reply_bytes = (message.reply_bytes as usize).min(THREAD_BYTES_MAX);
     if let Some(since) = message.since {

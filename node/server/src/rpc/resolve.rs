@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use waggle_config::limits::NOTE_BYTES_MAX;
 use waggle_domain::base::time::Millis;
-use waggle_domain::state::command::{Command, ResolveConflict};
+use waggle_domain::state::command::{ResolveConflict, TenantCommand};
 use waggle_domain::state::outcome::Outcome;
 use waggle_proto::wire::{self, ResolveConflictReply, ResolveConflictRequest};
 
@@ -31,7 +31,7 @@ pub(super) async fn handle(
         note: request.note,
         valid_to: request.valid_to.map(Millis),
     };
-    let written = call.propose(Command::ResolveConflict(command)).await?;
+    let written = call.propose(TenantCommand::ResolveConflict(command)).await?;
     let Outcome::ConflictResolved { id } = written.outcome else {
         return Err(CallError::halted(
             "resolve a conflict",

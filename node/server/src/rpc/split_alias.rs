@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use waggle_domain::state::command::{Command, SplitAlias};
+use waggle_domain::state::command::{SplitAlias, TenantCommand};
 use waggle_domain::state::outcome::Outcome;
 use waggle_proto::wire::{self, SplitAliasReply, SplitAliasRequest};
 
@@ -23,7 +23,11 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: SplitAliasRequest) -> 
         .read(move |_, rows| Ok(SplitAlias::plan(rows, id, &alias, plan::new_memory_id())))
         .await?;
     let outcome = match planned {
-        Some(command) => call.propose(Command::SplitAlias(Box::new(command))).await?.outcome,
+        Some(command) => {
+            call.propose(TenantCommand::SplitAlias(Box::new(command)))
+                .await?
+                .outcome
+        }
         // A retry no longer finds the alias.
         None => call
             .first_outcome()

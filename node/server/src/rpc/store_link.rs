@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use waggle_domain::base::kind::Relationship;
-use waggle_domain::state::command::{Command, StoreLink};
+use waggle_domain::state::command::{StoreLink, TenantCommand};
 use waggle_domain::state::outcome::Outcome;
 use waggle_proto::wire::{self, StoreLinkReply, StoreLinkRequest};
 
@@ -35,7 +35,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreLinkRequest) -> R
         relationship,
         weight_thousandths: request.weight_thousandths,
     };
-    let written = call.propose(Command::StoreLink(command)).await?;
+    let written = call.propose(TenantCommand::StoreLink(command)).await?;
     let Outcome::LinkStored { id, created } = written.outcome else {
         return Err(CallError::halted("store a link", &"the outcome is of another command"));
     };

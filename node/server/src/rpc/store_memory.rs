@@ -1,4 +1,4 @@
-//! store_node: one memory as the caller gives it.
+//! store_node: one memory as the caller gives it. Moving and copying a note arrive in the same message, and have their own handlers.
 
 pub(super) mod compare;
 mod copy;
@@ -15,14 +15,13 @@ use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::kind::{Kind, Origin};
 use waggle_domain::base::scope::Scope;
 pub(crate) use waggle_domain::base::scope::namespace_of;
-use waggle_domain::base::statement::Fingerprint;
+
 use waggle_domain::base::time::Millis;
-use waggle_domain::governance::repositories::THIS_SITE;
-use waggle_domain::graph::memory::{Memory, State};
+
 use waggle_domain::graph::memory::{Vector, VectorDraft};
 use waggle_domain::state::command::{NewMemory, NewTurn, Remember};
 use waggle_domain::state::outcome::{Outcome, Remembered, StoredMemory};
-use waggle_domain::state::tables::Form;
+
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{self, PossibleDuplicate, StoreMemoryReply, StoreMemoryRequest};
 use waggle_recall::briefing::Effort;
@@ -35,6 +34,7 @@ use crate::engine::Engine;
 use crate::engine::embed::passages;
 use crate::error::CallError;
 use crate::plan::{self, Near};
+use input::Draft;
 use reply::CommittedWrite;
 
 /// Longest label in bytes.
@@ -42,55 +42,44 @@ pub(super) const LABEL_BYTES_MAX: usize = waggle_config::limits::LABEL_BYTES_MAX
 /// Longest content in bytes.
 pub(super) const CONTENT_BYTES_MAX: usize = waggle_config::limits::CONTENT_BYTES_MAX;
 
-/// A model may repeat a note that was stored without a project, and must then find that one.
-async fn is_stored_without_project(call: &Call, statement: Fingerprint) -> Result<bool, CallError> {
-    call.read_few(move |engine, rows| {
-        let now = engine.now(rows);
-        let is_open = |memory: &Memory| memory.state_at(now) != State::Closed;
-        Ok(!rows
-            .newest_with_fingerprint("", Form::Exact, statement, 1, is_open)
-            .is_empty())
-    })
-    .await
-}
-
 pub(super) async fn handle(
     engine: &Arc<Engine>,
     mut request: StoreMemoryRequest,
 ) -> Result<StoreMemoryReply, CallError> {
     let call = Call::new(engine, request.context.take())?;
     call.check_leads()?;
-    let mut scope = wire::scope_of(request.scope.take())?;
+    let scope = wire::scope_of(request.scope.take())?;
     if request.moves {
         return Box::pin(relocate::handle(&call, &scope.project, &request)).await;
     }
-    let now = engine.clock.wall();
-    let kind = input::check(&request)?;
-    super::forget::check_quote(request.request.as_deref())?;
-
-    // Build the memory.
-    let (vector, compared) = passages::for_write(&call, &request.label, &request.content).await;
-    let mut meaning = Meaning::new(&request.label, &request.content, &compared);
-    let replaced = supersede::checked(&call, &scope, &request.supersedes, &mut meaning).await?;
-    let may_follow_prompt = request.is_stated && lines::may_have_turns(&call, &scope).await?;
-    let (given, attributes) = input::take_memory(&call, &scope, kind, may_follow_prompt, &mut request).await?;
-    let mut memory = plan::given(given, &call.principal.0, now, vector);
-    if scope.project == THIS_SITE && is_stored_without_project(&call, memory.statement.exact).await? {
-        scope.project.clear();
+    if !request.copy_of.is_empty() {
+        return Box::pin(copy::handle(&call, scope, request)).await;
     }
-    let continued = copy::prepare_if_asked(&call, &scope, &request, &mut memory).await?;
-    let Some(id) = input::id_for(&call, &scope, &memory, &request.stable_id).await? else {
+    let draft = Draft::of(&call, scope, &mut request).await?;
+    store(&call, draft, request).await
+}
+
+/// Compares a draft with what is stored, writes it, and tells its writer.
+async fn store(call: &Call, draft: Draft, mut request: StoreMemoryRequest) -> Result<StoreMemoryReply, CallError> {
+    let Draft {
+        scope,
+        mut memory,
+        attributes,
+        compared,
+        meaning,
+        replaced,
+        continued,
+        is_copy,
+        may_follow_prompt,
+        now,
+    } = draft;
+    let is_binding = attributes.is_binding(memory.kind);
+    let Some(id) = input::id_for(call, &scope, &memory, &request.stable_id).await? else {
         return Ok(StoreMemoryReply::default());
     };
     memory.id = id;
     if call.is_agent {
-        Box::pin(supersede::refuse_if_retired(
-            &call,
-            &scope,
-            &memory.statement,
-            &replaced,
-        ))
-        .await?;
+        Box::pin(supersede::refuse_if_retired(call, &scope, &memory.statement, &replaced)).await?;
     }
     let span = (request.span_start, request.span_end);
     let turns = transcripts::attach(&mut memory, request.transcript.take(), span, now)?;
@@ -101,9 +90,9 @@ pub(super) async fn handle(
         vector: compared,
         observed_at: now,
         finds_repeats: !attributes.is_document(),
-        confirms_suggestions: request.copy_of.is_empty(),
+        confirms_suggestions: !is_copy,
     };
-    let (memory, (near, neighbours)) = Box::pin(comparison.run(&call, memory)).await?;
+    let (memory, (near, neighbours)) = Box::pin(comparison.run(call, memory)).await?;
     let memories = vec![memory];
 
     // Write it, and close what it replaces.
@@ -112,25 +101,25 @@ pub(super) async fn handle(
     let mut statement = None;
     if !replaced.is_empty() {
         // Apply refuses a rival from format 10 on. Until an upgrade is finalised, only this check does.
-        if engine.placement.load().format < FormatVersion::TENTH {
-            lock = Some(ProjectLock::take(&call, &scope.project).await?);
+        if call.engine.placement.load().format < FormatVersion::TENTH {
+            lock = Some(ProjectLock::take(call, &scope.project).await?);
         }
         // A retry gets its first outcome, whatever has happened since.
         statement = memories.first().map(|new| new.statement.clone());
         if matches!(call.first_outcome().await, Ok(None))
-            && let Some(refusal) = Box::pin(supersede::lost_race(&call, &replaced, statement.clone())).await?
+            && let Some(refusal) = Box::pin(supersede::lost_race(call, &replaced, statement.clone())).await?
         {
             return Ok(refusal);
         }
     }
-    let proposal = Box::pin(propose(&call, &scope, turns, memories, &predecessors));
+    let proposal = Box::pin(propose(call, &scope, turns, memories, &predecessors));
     let proposed = match lock {
         Some(mut lock) => lock.cover(proposal).await,
         None => proposal.await,
     };
     let remembered = match proposed {
         Err(error) if error.is_version_conflict() => {
-            return Box::pin(supersede::lost_race(&call, &replaced, statement))
+            return Box::pin(supersede::lost_race(call, &replaced, statement))
                 .await?
                 .ok_or(error);
         }
@@ -138,17 +127,17 @@ pub(super) async fn handle(
     };
     let stored_id = remembered.memories.first().map(|stored| stored.id);
     let superseded = match stored_id {
-        Some(id) => supersede::close(&call, id, replaced.clone(), None).await?,
+        Some(id) => supersede::close(call, id, replaced.clone(), None).await?,
         None => Vec::new(),
     };
-    let possibly_outdated = supersede::possibly_outdated(&call, &remembered.memories, neighbours).await;
+    let possibly_outdated = supersede::possibly_outdated(call, &remembered.memories, neighbours).await;
     let mut privacy = super::forget::Privacy::default();
     if let Some(id) = stored_id.filter(|_| may_follow_prompt) {
-        Box::pin(prompt_links::after_rule(&call, &scope, id, now)).await;
+        Box::pin(prompt_links::after_rule(call, &scope, id, now)).await;
     }
-    if let Some(id) = stored_id.filter(|_| super::forget::may_hide(&call, request.request.as_deref())) {
+    if let Some(id) = stored_id.filter(|_| super::forget::may_hide(call, request.request.as_deref())) {
         let hidden = Box::pin(super::forget::after_note(
-            &call,
+            call,
             id,
             &scope.project,
             request.request.as_deref(),
@@ -169,12 +158,12 @@ pub(super) async fn handle(
         nearest: Some(lines::Neighbours::default()),
     };
     if request.lists_nearest {
-        let effort = if request.waits_for_nearest || attributes.is_binding(kind) {
+        let effort = if request.waits_for_nearest || is_binding {
             Effort::Thorough
         } else {
             Effort::Quick
         };
-        write.list_nearest(&call, meaning, effort).await;
+        write.list_nearest(call, meaning, effort).await;
     }
     call.read_few(move |engine, rows| Ok(write.reply(rows, engine.now(rows))))
         .await

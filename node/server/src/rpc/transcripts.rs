@@ -12,7 +12,7 @@ use waggle_domain::governance::policy::Pattern;
 use waggle_domain::graph::memory::VectorDraft;
 use waggle_domain::graph::transcript::storage::{Codec, TurnChange, TurnInfo, TurnLink};
 use waggle_domain::graph::transcript::{Turn, settings, span_of};
-use waggle_domain::state::command::{Command, NewMemory, NewSpan, NewTurn, Remember, RememberLinked};
+use waggle_domain::state::command::{NewMemory, NewSpan, NewTurn, Remember, RememberLinked, TenantCommand};
 use waggle_domain::state::outcome::{Outcome, Rejection};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::transcript_stats::Namespace;
@@ -206,10 +206,10 @@ async fn put(call: &Call, request: Put) -> Result<Vec<TranscriptInfo>, CallError
         links.iter().filter_map(link).collect()
     };
     let write = if links.is_empty() {
-        Command::Remember(Box::new(remember))
+        TenantCommand::Remember(Box::new(remember))
     } else {
         let ids: Vec<TurnId> = remember.turns.iter().map(|turn| turn.id).collect();
-        Command::RememberLinked(Box::new(RememberLinked {
+        TenantCommand::RememberLinked(Box::new(RememberLinked {
             remember,
             supersedes: Vec::new(),
             turn_links: links_of(&ids),

@@ -7,7 +7,7 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::MemoryAttributes;
 use waggle_domain::graph::attributes::facts::{self, LineFacts};
 use waggle_domain::graph::memory::{Memory, State};
-use waggle_domain::state::command::{Command, ResolveConflict, UpdateMemory};
+use waggle_domain::state::command::{ResolveConflict, TenantCommand, UpdateMemory};
 use waggle_domain::state::curation::is_extracted;
 use waggle_domain::state::outcome::Outcome;
 use waggle_language::extract::{RULES_VERSION, first_words};
@@ -169,7 +169,7 @@ async fn undo_superseding(call: &Call, id: MemoryId, request: &UpdateMemoryReque
         note: request.note.clone(),
         valid_to: None,
     };
-    step.propose(Command::ResolveConflict(command)).await?;
+    step.propose(TenantCommand::ResolveConflict(command)).await?;
     Ok(true)
 }
 
@@ -228,7 +228,7 @@ async fn update_once(
         overwritten = found.await?;
     }
     let (command, near) = planned(call, request, current).await?;
-    let written = call.propose(Command::UpdateMemory(Box::new(command))).await?;
+    let written = call.propose(TenantCommand::UpdateMemory(Box::new(command))).await?;
     Ok(Some((written.outcome, near, overwritten)))
 }
 

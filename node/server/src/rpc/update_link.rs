@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use waggle_domain::state::command::{Command, UpdateLink};
+use waggle_domain::state::command::{TenantCommand, UpdateLink};
 use waggle_domain::state::outcome::Outcome;
 use waggle_proto::wire::{self, UpdateLinkReply, UpdateLinkRequest};
 
@@ -22,7 +22,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: UpdateLinkRequest) -> 
         expected_version: request.expected_version,
         weight_thousandths: request.weight_thousandths,
     };
-    let written = call.propose(Command::UpdateLink(command)).await?;
+    let written = call.propose(TenantCommand::UpdateLink(command)).await?;
     let Outcome::LinkStored { id, .. } = written.outcome else {
         return Err(CallError::halted("change a link", &"the outcome is of another command"));
     };

@@ -17,7 +17,9 @@ use waggle_domain::cluster::meta::{ClusterId, NodeId};
 use waggle_domain::governance::erasure::{Erasure, Step, Target};
 use waggle_domain::graph::memory::{Vector, VectorDraft};
 use waggle_domain::graph::transcript::storage::{Body, ChangeTurns, TurnChange};
-use waggle_domain::state::command::{Command, Entry, NewEvidence, NewMemory, NewTurn, Remember, UpdateMemory};
+use waggle_domain::state::command::{
+    Command, Entry, NewEvidence, NewMemory, NewTurn, Remember, ShardCommand, TenantCommand, UpdateMemory,
+};
 
 use super::*;
 use crate::{Identity, Start, StoreOptions};
@@ -129,7 +131,7 @@ impl Tenant {
             id: "acme".parse().unwrap(),
             _folder: folder,
         };
-        tenant.run(Command::ActivateFormat(FormatRange::SUPPORTED.highest));
+        tenant.run(ShardCommand::ActivateFormat(FormatRange::SUPPORTED.highest).into());
         tenant.database.track(SHARD, &tenant.id).unwrap();
         for number in 0..ITEMS {
             tenant.say(number);
@@ -153,26 +155,29 @@ impl Tenant {
     }
 
     fn say(&self, number: u8) {
-        self.run(Command::Remember(Box::new(Remember {
-            tenant: self.id.clone(),
-            scope: Scope {
-                project: "p".to_owned(),
-                agent_id: String::new(),
-                session_id: "s".to_owned(),
-            },
-            namespace: "p".to_owned(),
-            origin: Origin::Observe,
-            pair: PairId::from_bytes(id(b'p', number)),
-            turns: vec![NewTurn {
-                id: TurnId::from_bytes(id(b't', number)),
-                role: Role::User,
-                text: marked('t', number),
-                observed_at: NOW,
-                vector: vector('T', number),
-            }],
-            memories: vec![new_memory(number)],
-            links: Vec::new(),
-        })));
+        self.run(
+            TenantCommand::Remember(Box::new(Remember {
+                tenant: self.id.clone(),
+                scope: Scope {
+                    project: "p".to_owned(),
+                    agent_id: String::new(),
+                    session_id: "s".to_owned(),
+                },
+                namespace: "p".to_owned(),
+                origin: Origin::Observe,
+                pair: PairId::from_bytes(id(b'p', number)),
+                turns: vec![NewTurn {
+                    id: TurnId::from_bytes(id(b't', number)),
+                    role: Role::User,
+                    text: marked('t', number),
+                    observed_at: NOW,
+                    vector: vector('T', number),
+                }],
+                memories: vec![new_memory(number)],
+                links: Vec::new(),
+            }))
+            .into(),
+        );
     }
 
     fn change(&self, change: Change, number: u8) {
@@ -180,11 +185,14 @@ impl Tenant {
         let turn = TurnId::from_bytes(id(b't', number));
         match change {
             Change::EditMemory => self.edit(memory, number),
-            Change::DeleteMemory => self.run(Command::DeleteMemory {
-                tenant: self.id.clone(),
-                id: memory,
-                expected_version: None,
-            }),
+            Change::DeleteMemory => self.run(
+                TenantCommand::DeleteMemory {
+                    tenant: self.id.clone(),
+                    id: memory,
+                    expected_version: None,
+                }
+                .into(),
+            ),
             Change::EraseMemory => self.erase(Target::Memory(memory)),
             Change::CompressTurn => {
                 let text = marked('t', number);
@@ -202,33 +210,36 @@ impl Tenant {
     }
 
     fn edit(&self, id: MemoryId, number: u8) {
-        self.run(Command::UpdateMemory(Box::new(UpdateMemory {
-            tenant: self.id.clone(),
-            id,
-            expected_version: None,
-            based_on_version: 1,
-            label: None,
-            content: Some(marked('e', number)),
-            tags: None,
-            valid_from: None,
-            valid_to: None,
-            metadata: None,
-            statement: None,
-            rules_version: 1,
-            vector: Some(vector('E', number)),
-            note: String::new(),
-        })));
+        self.run(
+            TenantCommand::UpdateMemory(Box::new(UpdateMemory {
+                tenant: self.id.clone(),
+                id,
+                expected_version: None,
+                based_on_version: 1,
+                label: None,
+                content: Some(marked('e', number)),
+                tags: None,
+                valid_from: None,
+                valid_to: None,
+                metadata: None,
+                statement: None,
+                rules_version: 1,
+                vector: Some(vector('E', number)),
+                note: String::new(),
+            }))
+            .into(),
+        );
     }
 
     fn change_turns(&self, change: TurnChange) {
         let tenant = self.id.clone();
-        self.run(Command::ChangeTurns(Box::new(ChangeTurns { tenant, change })));
+        self.run(TenantCommand::ChangeTurns(Box::new(ChangeTurns { tenant, change })).into());
     }
 
     fn erase(&self, target: Target) {
         let tenant = self.id.clone();
         let step = Step::Remove(vec![target]);
-        self.run(Command::Erasure(Box::new(Erasure { tenant, step })));
+        self.run(TenantCommand::Erasure(Box::new(Erasure { tenant, step })).into());
     }
 
     fn scrub(&self, small_bytes_max: u64) {

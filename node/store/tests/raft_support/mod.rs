@@ -18,7 +18,7 @@ use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::{ClusterId, NodeId, ShardId, Tenant};
 use waggle_domain::graph::memory::VectorDraft;
-use waggle_domain::state::command::{Command, NewTurn, Remember};
+use waggle_domain::state::command::{ClusterCommand, Command, NewTurn, Remember, TenantCommand};
 use waggle_domain::state::tables::{Key, TenantKey};
 use waggle_shard::{
     ApplyObserver, Clock, Config, Member, NoObserver, NoRemote, Origin, Ports, Proposal, ReplicaConfig, Settings,
@@ -105,7 +105,7 @@ pub(crate) fn create_tenant(number: u32) -> Proposal {
     Proposal {
         principal: Principal("key:test".to_owned()),
         request: None,
-        command: Command::CreateTenant(tenant),
+        command: Command::Cluster(ClusterCommand::CreateTenant(tenant)),
     }
 }
 
@@ -142,7 +142,7 @@ pub(crate) fn store_turn(number: u32) -> Proposal {
     Proposal {
         principal,
         request: None,
-        command: Command::Remember(Box::new(remember)),
+        command: Command::Tenant(TenantCommand::Remember(Box::new(remember))),
     }
 }
 

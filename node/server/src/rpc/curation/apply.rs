@@ -8,7 +8,7 @@ use waggle_domain::base::scope::{Scope, namespace_of};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::transcript::Turn;
-use waggle_domain::state::command::{Command, Remember};
+use waggle_domain::state::command::{Remember, TenantCommand};
 use waggle_domain::state::curation::{
     Curate, CurateNotes, CuratedLink, NoteChange, OPERATIONS_MAX, is_curated, is_extracted,
 };
@@ -97,7 +97,9 @@ pub(super) async fn apply(call: &Call, request: Apply) -> Result<CurationReply, 
     {
         hold(call, command).await?
     } else {
-        call.propose(Command::CurateNotes(Box::new(command))).await?.outcome
+        call.propose(TenantCommand::CurateNotes(Box::new(command)))
+            .await?
+            .outcome
     };
     match outcome {
         Outcome::Remembered(done) => {
@@ -121,14 +123,16 @@ async fn hold(call: &Call, mut command: CurateNotes) -> Result<Outcome, CallErro
     progress.remember.memories.clear();
     // Only the curator that advances the session asks for approval.
     let unrequested = call.without_request();
-    let advanced = unrequested.propose(Command::Curate(Box::new(progress.clone()))).await?;
+    let advanced = unrequested
+        .propose(TenantCommand::Curate(Box::new(progress.clone())))
+        .await?;
     if matches!(advanced.outcome, Outcome::AlreadyExtracted) {
         return Ok(advanced.outcome);
     }
     progress.progress = command.curate.progress.take().map(|(from, to)| (to, from));
-    let held = call.propose(Command::CurateNotes(Box::new(command))).await;
+    let held = call.propose(TenantCommand::CurateNotes(Box::new(command))).await;
     if held.as_ref().is_err_and(|error| !error.is_pending_approval()) {
-        unrequested.propose(Command::Curate(Box::new(progress))).await?;
+        unrequested.propose(TenantCommand::Curate(Box::new(progress))).await?;
     }
     Ok(held?.outcome)
 }

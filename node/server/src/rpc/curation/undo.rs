@@ -5,7 +5,7 @@ use waggle_domain::base::scope::name_key;
 use waggle_domain::federation::RecordKey;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::query::erasure::select::Cursor;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::TenantCommand;
 use waggle_domain::state::curation::{OPERATIONS_MAX, TAG, UndoCuration, is_by_curator, is_curated, is_only_curated};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::CurationReply;
@@ -23,7 +23,8 @@ pub(super) async fn undo(call: &Call, request: Undo) -> Result<CurationReply, Ca
     let dry_run = request.dry_run;
     let (command, reply) = call.read(move |_, rows| select(rows, &request)).await?;
     if !dry_run && (!command.memories.is_empty() || !command.sessions.is_empty()) {
-        call.propose_always(Command::UndoCuration(Box::new(command))).await?;
+        call.propose_always(TenantCommand::UndoCuration(Box::new(command)))
+            .await?;
     }
     Ok(reply)
 }

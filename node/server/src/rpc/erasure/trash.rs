@@ -11,7 +11,7 @@ use waggle_domain::graph::record::Record;
 use waggle_domain::graph::removal::{Removal, RemovalKey, RemovedKind};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::query::trash;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::TenantCommand;
 use waggle_domain::state::recovery::{Difference, RecoveryStep, TrashEntry};
 use waggle_domain::state::tables::TenantKey;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -106,7 +106,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TrashRequest) -> Resul
             for (project, ids) in projects {
                 let restore = command(&call.tenant, RecoveryStep::Untrash { project, ids });
                 call.propose(if request.is_administrator {
-                    Command::Reviewed(Review::Waived, Box::new(restore))
+                    TenantCommand::Reviewed(Review::Waived, Box::new(restore))
                 } else {
                     restore
                 })

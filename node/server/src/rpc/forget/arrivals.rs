@@ -8,7 +8,7 @@ use waggle_domain::base::kind::Role;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::removal::RemovalCause;
 use waggle_domain::graph::transcript::Turn;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{Command, TenantCommand};
 use waggle_domain::state::forget::{self, Forget, WatchChange, Watched};
 use waggle_domain::state::handoff::NewMessage;
 use waggle_domain::state::tables::TenantKey;
@@ -60,7 +60,7 @@ impl Screened {
             // Without this row, the next leader refuses one more chat, which its agent can repeat too.
             let mut command = Forget::new(call.tenant.clone());
             command.watch = Some((watch.owner, WatchChange::ChatCame(watch.item)));
-            let command = Command::Forget(Box::new(command));
+            let command = Command::Tenant(TenantCommand::Forget(Box::new(command)));
             if call.engine.placement.load().may_use(command.min_format())
                 && let Err(error) = call.engine.execute(call.shard, command).await
             {

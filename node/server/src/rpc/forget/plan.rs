@@ -13,7 +13,7 @@ use waggle_domain::graph::hidden::{HiddenSpan, HiddenSpans};
 use waggle_domain::graph::memory::{Evidence, Memory, TurnSpan};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::query::line::LineState;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::TenantCommand;
 use waggle_domain::state::curation::{is_extracted, is_only_curated};
 use waggle_domain::state::forget::Forget;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -202,7 +202,7 @@ impl Plan {
         }
         let writer = call.without_request().with_access(ReadAccess::WritableTranscripts);
         writer
-            .propose_always(Command::Forget(Box::new(self.command)))
+            .propose_always(TenantCommand::Forget(Box::new(self.command)))
             .await
             .map(drop)
     }

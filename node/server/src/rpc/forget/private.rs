@@ -1,7 +1,7 @@
 //! Keeps the words of a personal or restricted note out of the conversations that more people read.
 
 use waggle_domain::base::id::MemoryId;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::TenantCommand;
 use waggle_domain::state::forget::WatchChange;
 
 use super::plan::{Plan, statements_of};
@@ -84,13 +84,13 @@ pub(in crate::rpc) async fn after_note(
 pub(super) async fn propose_or_hide(call: &Call, mut plan: Plan) -> Result<(), CallError> {
     let writer = call.without_request().with_access(ReadAccess::WritableTranscripts);
     match writer
-        .propose_always(Command::Forget(Box::new(plan.command.clone())))
+        .propose_always(TenantCommand::Forget(Box::new(plan.command.clone())))
         .await
     {
         Err(error) if !error.is_transient() && plan.command.deletes() => {
             plan.command.memories.clear();
             writer
-                .propose_always(Command::Forget(Box::new(plan.command)))
+                .propose_always(TenantCommand::Forget(Box::new(plan.command)))
                 .await
                 .map(drop)
         }

@@ -9,7 +9,7 @@ use waggle_domain::graph::attributes::{Category, MemoryAttributes, Provenance};
 use waggle_domain::graph::memory::VectorDraft;
 use waggle_domain::graph::speaker;
 use waggle_domain::graph::transcript::Turn;
-use waggle_domain::state::command::{Command, NewMemory, Remember};
+use waggle_domain::state::command::{NewMemory, Remember, TenantCommand};
 use waggle_domain::state::handoff::{Joined, RememberMessages};
 use waggle_domain::state::outcome::{Outcome, Remembered};
 use waggle_domain::state::tables::typed::TenantRows;
@@ -223,7 +223,7 @@ async fn remember(
             links,
         },
     };
-    let mut command = Command::RememberMessages(Box::new(command));
+    let mut command = TenantCommand::RememberMessages(Box::new(command));
     if is_episode {
         command = Box::pin(crate::guards::pins::spare_lines(call, command)).await?;
     }

@@ -12,7 +12,7 @@ use waggle_domain::governance::audit::CLUSTER_TENANT;
 use waggle_domain::governance::members::Member;
 use waggle_domain::governance::projects::PolicyView;
 use waggle_domain::query::people::People;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{ClusterCommand, Command};
 use waggle_domain::state::tables::{Key, ReadTables, ShardKey, typed};
 use waggle_formats::redaction::Pass;
 use waggle_language::text::word_terms;
@@ -94,7 +94,7 @@ async fn apply(calls: &MetaCalls, by: &str, mut command: ChangePeople) -> Result
         _ => None,
     };
     calls
-        .propose(by.to_owned(), Command::ChangePeople(Box::new(command)))
+        .propose(by.to_owned(), ClusterCommand::ChangePeople(Box::new(command)).into())
         .await?;
     // The person is refused already, so the removal must succeed also while the tenant's shard is down.
     if let Some(id) = removed
@@ -262,14 +262,14 @@ pub(super) fn create_key(engine: &Engine, key: ApiKey, person: &str, new_kind: u
                 .map_err(|why: String| CallError::invalid("person", why))?,
         ),
         Some(kind) => KeyOwner::New(kind),
-        None => return Ok(Command::CreateKey(key)),
+        None => return Ok(Command::Cluster(ClusterCommand::CreateKey(key))),
     };
-    let command = Command::ChangePeople(Box::new(ChangePeople {
+    let command = Command::Cluster(ClusterCommand::ChangePeople(Box::new(ChangePeople {
         tenant: key.tenant.clone(),
         change: PeopleChange::CreateKey(key.clone(), owner),
-    }));
+    })));
     if key.tenant.as_str() == CLUSTER_TENANT && !engine.placement.load().may_use(command.min_format()) {
-        return Ok(Command::CreateKey(key));
+        return Ok(Command::Cluster(ClusterCommand::CreateKey(key)));
     }
     Ok(command)
 }

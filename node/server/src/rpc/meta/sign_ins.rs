@@ -1,7 +1,7 @@
 //! Changes and reads the records of the gateways' authorisation server.
 
 use waggle_domain::cluster::sign_in::SignInRecord;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::ClusterCommand;
 use waggle_domain::state::tables::{Key, Row, ShardKey};
 use waggle_proto::log::decode_sign_in;
 use waggle_proto::wire::sign_ins_reply::Record;
@@ -16,7 +16,7 @@ pub(super) async fn handle(calls: &MetaCalls, request: SignInsRequest) -> Result
     if !request.change.is_empty() {
         let change = decode_sign_in(&request.change).map_err(|why| CallError::invalid("change", why.to_string()))?;
         calls
-            .propose(request.principal, Command::ChangeSignIn(Box::new(change)))
+            .propose(request.principal, ClusterCommand::ChangeSignIn(Box::new(change)).into())
             .await?;
         return Ok(SignInsReply::default());
     }

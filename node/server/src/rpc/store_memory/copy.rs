@@ -11,23 +11,23 @@ use waggle_domain::graph::memory::State;
 use waggle_domain::query::line::LineState;
 use waggle_domain::state::command::NewMemory;
 use waggle_domain::state::outcome::Rejection;
-use waggle_proto::wire::{self, StoreMemoryRequest};
+use waggle_proto::wire::{self, StoreMemoryReply, StoreMemoryRequest};
+
+use super::input::Draft;
 
 use crate::call::Call;
 use crate::error::CallError;
 
-/// Does nothing unless the request is for a copy.
-pub(super) async fn prepare_if_asked(
+pub(super) async fn handle(
     call: &Call,
-    scope: &Scope,
-    request: &StoreMemoryRequest,
-    copy: &mut NewMemory,
-) -> Result<Option<MemoryId>, CallError> {
-    if request.copy_of.is_empty() {
-        return Ok(None);
-    }
+    scope: Scope,
+    mut request: StoreMemoryRequest,
+) -> Result<StoreMemoryReply, CallError> {
+    let mut draft = Draft::of(call, scope, &mut request).await?;
     let original = wire::memory_id("node_id", &request.copy_of)?;
-    Box::pin(prepare(call, scope, original, request.copied_version, copy)).await
+    draft.continued = prepare(call, &draft.scope, original, request.copied_version, &mut draft.memory).await?;
+    draft.is_copy = true;
+    super::store(call, draft, request).await
 }
 
 /// Gives `copy` what it keeps of its original. Returns the original if the copy is to stand for it.

@@ -4,21 +4,87 @@ use waggle_config::limits::SOURCE_PROMPT_BYTES_MAX;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::scope::Scope;
+use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
+use waggle_domain::governance::repositories::THIS_SITE;
 use waggle_domain::graph::attributes::MemoryAttributes;
 use waggle_domain::graph::attributes::facts::LineFacts;
+use waggle_domain::graph::memory::{Memory, State, VectorDraft};
 use waggle_domain::state::command::NewMemory;
+use waggle_domain::state::tables::Form;
 use waggle_language::deleted::{is_deleted, unused_id};
 use waggle_proto::wire::{self, StoreMemoryRequest};
 
-use super::{CONTENT_BYTES_MAX, LABEL_BYTES_MAX, check_text, checked_metadata, kind_of};
+use super::{CONTENT_BYTES_MAX, LABEL_BYTES_MAX, Meaning, check_text, checked_metadata, kind_of, supersede};
 use crate::call::Call;
+use crate::engine::embed::passages;
 use crate::error::CallError;
 use crate::plan;
-use crate::rpc::{lines, tags};
+use crate::rpc::{forget, lines, tags};
+
+/// The memory that a request asks for, before it is compared with what is stored.
+pub(super) struct Draft {
+    pub(super) scope: Scope,
+    pub(super) memory: NewMemory,
+    /// Those that the caller gave it.
+    pub(super) attributes: MemoryAttributes,
+    /// The vector by which duplicates are sought.
+    pub(super) compared: VectorDraft,
+    pub(super) meaning: Meaning,
+    /// The memories that it supersedes.
+    pub(super) replaced: Vec<MemoryId>,
+    /// The original that a copy stands for from now on.
+    pub(super) continued: Option<MemoryId>,
+    pub(super) is_copy: bool,
+    /// A user may just have said this to a coding agent.
+    pub(super) may_follow_prompt: bool,
+    pub(super) now: Millis,
+}
+
+impl Draft {
+    /// Moves the memory's fields out of the request.
+    pub(super) async fn of(call: &Call, mut scope: Scope, request: &mut StoreMemoryRequest) -> Result<Self, CallError> {
+        let now = call.engine.clock.wall();
+        let kind = check(request)?;
+        forget::check_quote(request.request.as_deref())?;
+        let (vector, compared) = passages::for_write(call, &request.label, &request.content).await;
+        let mut meaning = Meaning::new(&request.label, &request.content, &compared);
+        let replaced = supersede::checked(call, &scope, &request.supersedes, &mut meaning).await?;
+        let may_follow_prompt = request.is_stated && lines::may_have_turns(call, &scope).await?;
+        let (given, attributes) = take_memory(call, &scope, kind, may_follow_prompt, request).await?;
+        let memory = plan::given(given, &call.principal.0, now, vector);
+        if scope.project == THIS_SITE && is_stored_without_project(call, memory.statement.exact).await? {
+            scope.project.clear();
+        }
+        Ok(Self {
+            scope,
+            memory,
+            attributes,
+            compared,
+            meaning,
+            replaced,
+            continued: None,
+            is_copy: false,
+            may_follow_prompt,
+            now,
+        })
+    }
+}
+
+/// A model may repeat a note that was stored without a project, and must then find that one.
+async fn is_stored_without_project(call: &Call, statement: Fingerprint) -> Result<bool, CallError> {
+    call.read_few(move |engine, rows| {
+        let now = engine.now(rows);
+        let is_open = |memory: &Memory| memory.state_at(now) != State::Closed;
+        Ok(!rows
+            .newest_with_fingerprint("", Form::Exact, statement, 1, is_open)
+            .is_empty())
+    })
+    .await
+}
 
 /// Makes the checks that need no read. Returns the memory's kind.
-pub(super) fn check(request: &StoreMemoryRequest) -> Result<Kind, CallError> {
+fn check(request: &StoreMemoryRequest) -> Result<Kind, CallError> {
     check_text("label", &request.label, LABEL_BYTES_MAX)?;
     check_text("content", &request.content, CONTENT_BYTES_MAX)?;
     if request.source_prompt.len() > SOURCE_PROMPT_BYTES_MAX {
@@ -30,8 +96,8 @@ pub(super) fn check(request: &StoreMemoryRequest) -> Result<Kind, CallError> {
     kind_of(request.kind)
 }
 
-/// Moves the memory's fields out of the request. Also returns the attributes that the caller gave it.
-pub(super) async fn take_memory(
+/// Also returns the attributes that the caller gave the memory.
+async fn take_memory(
     call: &Call,
     scope: &Scope,
     kind: Kind,

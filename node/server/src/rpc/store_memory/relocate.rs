@@ -14,7 +14,7 @@ use waggle_domain::graph::attributes::facts::LineFacts;
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::graph::record::{MemoryRecord, Record};
 use waggle_domain::query::export::{Export, ExportKinds, ExportScope};
-use waggle_domain::state::command::{Command, UpdateMemory};
+use waggle_domain::state::command::{TenantCommand, UpdateMemory};
 use waggle_domain::state::forget::{Forget, MovedNote};
 use waggle_domain::state::import::prepare::Preparation;
 use waggle_domain::state::outcome::Rejection;
@@ -137,7 +137,7 @@ pub(super) async fn handle(
 }
 
 /// Deletes the originals and names their copies, so that what another site has changed meanwhile can follow them.
-fn recorded_removal(call: &Call, plan: &Plan, version: u32, is_narrowed: bool) -> Command {
+fn recorded_removal(call: &Call, plan: &Plan, version: u32, is_narrowed: bool) -> TenantCommand {
     let mut command = Forget::new(call.tenant.clone());
     for (original, copy) in plan.originals.iter().zip(&plan.copies).rev() {
         command.memories.push(*original);
@@ -148,13 +148,13 @@ fn recorded_removal(call: &Call, plan: &Plan, version: u32, is_narrowed: bool) -
             is_narrowed,
         });
     }
-    Command::Forget(Box::new(command))
+    TenantCommand::Forget(Box::new(command))
 }
 
-fn removals(call: &Call, plan: &Plan, version: u32) -> Vec<Command> {
+fn removals(call: &Call, plan: &Plan, version: u32) -> Vec<TenantCommand> {
     let note = plan.originals[0];
     if plan.is_exposed {
-        return vec![Command::UpdateMemory(Box::new(UpdateMemory {
+        return vec![TenantCommand::UpdateMemory(Box::new(UpdateMemory {
             tenant: call.tenant.clone(),
             id: note,
             expected_version: Some(version),
@@ -172,7 +172,7 @@ fn removals(call: &Call, plan: &Plan, version: u32) -> Vec<Command> {
         }))];
     }
     // The oldest go first, because deleting a note makes the one that it replaced current again.
-    let delete = |id: &MemoryId| Command::DeleteMemory {
+    let delete = |id: &MemoryId| TenantCommand::DeleteMemory {
         tenant: call.tenant.clone(),
         id: *id,
         expected_version: (*id == note).then_some(version),
@@ -270,7 +270,7 @@ fn is_free(rows: TenantRows<'_>, record: &Record) -> bool {
     let new = &record.memory;
     match rows.resolved(new.id) {
         Some(there) => there.id == new.id && there.version == new.version && there.updated_at == new.updated_at,
-        None => rows.tombstone(rows.follow(new.id)).is_none(),
+        None => !rows.fate(new.id).is_removed(),
     }
 }
 

@@ -11,7 +11,7 @@ use waggle_domain::governance::repositories::ALL;
 use waggle_domain::graph::memory::{Memory, State, VectorDraft};
 use waggle_domain::graph::metadata::CallerMetadata;
 use waggle_domain::graph::transcript::Turn;
-use waggle_domain::state::command::{Command, Remember, RememberLinked, ResolveConflict, StoreLink};
+use waggle_domain::state::command::{Remember, RememberLinked, ResolveConflict, StoreLink, TenantCommand};
 use waggle_domain::state::outcome::{Outcome, StoredMemory};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{self, PossibleDuplicate};
@@ -198,11 +198,11 @@ pub(super) async fn refuse_if_retired(
 }
 
 /// The write itself closes the memories that it supersedes.
-pub(super) fn command(remember: Remember, old: &[MemoryId]) -> Command {
+pub(super) fn command(remember: Remember, old: &[MemoryId]) -> TenantCommand {
     if old.is_empty() {
-        return Command::Remember(Box::new(remember));
+        return TenantCommand::Remember(Box::new(remember));
     }
-    Command::RememberLinked(Box::new(RememberLinked {
+    TenantCommand::RememberLinked(Box::new(RememberLinked {
         remember,
         supersedes: old.iter().map(|id| (*id, plan::new_link_id())).collect(),
         turn_links: Vec::new(),
@@ -240,7 +240,7 @@ pub(in crate::rpc) async fn close(
                 valid_to: None,
             };
             call.step(step + 1)
-                .propose(reviewed(Command::ResolveConflict(command), review))
+                .propose(reviewed(TenantCommand::ResolveConflict(command), review))
                 .await?;
         }
         if successor.is_none_or(|successor| successor == new) {
@@ -250,9 +250,9 @@ pub(in crate::rpc) async fn close(
     Ok(closed)
 }
 
-fn reviewed(command: Command, review: Option<Review>) -> Command {
+fn reviewed(command: TenantCommand, review: Option<Review>) -> TenantCommand {
     match review {
-        Some(review) => Command::Reviewed(review, Box::new(command)),
+        Some(review) => TenantCommand::Reviewed(review, Box::new(command)),
         None => command,
     }
 }
@@ -272,7 +272,7 @@ async fn link_update(
         weight_thousandths: 1_000,
     };
     match call
-        .propose(reviewed(Command::StoreLink(command), review))
+        .propose(reviewed(TenantCommand::StoreLink(command), review))
         .await?
         .outcome
     {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use waggle_domain::cluster::meta::ShardId;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::TenantCommand;
 use waggle_domain::state::outcome::Outcome;
 use waggle_proto::wire::{self, DeleteLinkReply, DeleteLinkRequest};
 
@@ -19,7 +19,7 @@ pub(super) async fn handle(
     let call = Call::new(engine, request.context)?;
     let id = wire::link_id("edge_id", &request.id)?;
     let written = call
-        .propose_always(Command::DeleteLink {
+        .propose_always(TenantCommand::DeleteLink {
             tenant: call.tenant.clone(),
             id,
             expected_version: request.expected_version,

@@ -14,7 +14,7 @@ use waggle_domain::apply::apply;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::graph::record::Record;
-use waggle_domain::state::command::{Command, Entry};
+use waggle_domain::state::command::{Command, Entry, TenantCommand};
 use waggle_domain::state::import::{ConflictReason, ImportRecords, Imported, RecordKind};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::typed;
@@ -289,7 +289,7 @@ impl Import {
         let mut attempt = 0;
         loop {
             attempt += 1;
-            let proposal = Command::ImportRecords(Box::new(command.clone()));
+            let proposal = TenantCommand::ImportRecords(Box::new(command.clone()));
             let error = match call.propose(proposal).await {
                 Ok(written) => return Ok(written),
                 Err(error) => error,
@@ -326,9 +326,9 @@ impl Import {
         let commands = std::mem::take(&mut self.tried);
         let mut checked = Vec::new();
         for command in commands {
-            let command = Command::ImportRecords(Box::new(command));
+            let command = TenantCommand::ImportRecords(Box::new(command));
             crate::guards::viewer::authorize(&self.call, &command).await?;
-            checked.push(command);
+            checked.push(Command::Tenant(command));
         }
         let (shard, principal) = (self.call.shard, self.call.principal.clone());
         self.call

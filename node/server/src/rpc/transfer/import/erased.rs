@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use waggle_domain::base::id::ErasedId;
-use waggle_domain::base::removal_flag::RemovalFlag;
+
 use waggle_domain::base::scope::name_key;
 use waggle_domain::graph::record::Record;
 use waggle_domain::query::erased::without_erased;
@@ -36,16 +36,16 @@ impl LeftOut {
             let present = rows.session(&name_key(&session.project), &session.session_id);
             session.title = present.map(|present| present.title).unwrap_or_default();
         }
-        // Only apply can mark an ID that is new here as erased.
-        let is_known = |id| rows.memory(id).is_some() || rows.tombstone(rows.follow(id)).is_some();
+
         let report = &mut self.report;
         let (count, conflict) = match &record {
             Record::Session(_) => (&mut report.sessions.unchanged, None),
-            Record::Turn(turn, _) if rows.turn_row(turn.id).is_none() && rows.has_flag(RemovalFlag::gone(turn.id)) => (
+            Record::Turn(turn, _) if rows.fate(turn.id).is_removed() => (
                 &mut report.turns.unchanged,
                 Some((RecordKind::Turn, turn.id.bytes(), ConflictReason::Erased)),
             ),
-            Record::Memory(part) if is_known(part.memory.id) => (
+            // Only apply can mark an ID that is new here as erased.
+            Record::Memory(part) if rows.memory(part.memory.id).is_some() || rows.fate(part.memory.id).is_removed() => (
                 &mut report.memories.unchanged,
                 Some((RecordKind::Memory, part.memory.id.bytes(), ConflictReason::Erased)),
             ),

@@ -1,0 +1,108 @@
+//! A search that somebody has asked for.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use waggle_domain::base::id::{Principal, TurnId};
+use waggle_proto::wire::{self, QueryReply, QueryRequest};
+use waggle_recall::index::TenantIndex;
+use waggle_recall::pipeline::narrowing::{Narrowing, Writer};
+use waggle_recall::pipeline::phrases::{self, Phrases};
+use waggle_recall::pipeline::{self, Purpose};
+
+use super::rerank::{self, Reranking};
+use crate::call::Call;
+use crate::error::CallError;
+use crate::guards::access::WriteAccess;
+use crate::rpc::{filters, forget, hits, views};
+
+const PHRASE_MISSING: &str = "phrase_not_found: no line has the quoted words exactly, so this is an ordinary search";
+const PHRASE_TOO_COMMON: &str =
+    "phrase_too_common: too many lines may have the quoted words, so this is an ordinary search";
+
+pub(super) async fn handle(call: &Call, message: QueryRequest, reranking: Reranking) -> Result<QueryReply, CallError> {
+    super::refuse_blank(&message)?;
+    let metadata = message.metadata.clone();
+    let lists_news = message.lists_news;
+    let parses_query = message.parses_query;
+    let place = message.place.clone();
+    let writer = message.writer.clone().map(|writer| Writer {
+        authors: writer.authors.into_iter().map(Principal).collect(),
+        name: writer.name,
+    });
+    let mut deleter = None;
+    if message.only_deletable {
+        deleter = Some(WriteAccess::of(call).await?);
+    }
+    let (mut request, fetched) = super::fetch(call, message, Purpose::Search).await?;
+    call.read(move |engine, rows| {
+        request.now = engine.now(rows);
+        let index = fetched.index(engine)?;
+        filters::check_equality(&index.read(), rows, &request.scope, &metadata, request.now)?;
+        let source = fetched.source(engine, rows, &index);
+
+        // Limit it to a place, a writer or a quoted phrase.
+        let mut narrowing = Narrowing::of(source, &request, &place, writer);
+        let mut phrases = Phrases::None;
+        if parses_query {
+            phrases = phrases::narrow(source, &request, &mut narrowing);
+        }
+        request.narrowing = narrowing.map(Arc::new);
+
+        let (found, of_reranking) = rerank::with_model(engine, source, &request, reranking, |source| {
+            pipeline::search(source, &request)
+        });
+        if lists_news && let Some(news) = pipeline::news::instead_of(source, &request, &found.recall) {
+            let warnings = fetched.warnings(&request, &news.recall, &index);
+            let mut listed = hits::of_news(engine, fetched.shard, rows, &request, news, warnings)?;
+            name_groups(&index.read(), &mut listed);
+            return Ok(listed);
+        }
+
+        let mut warnings = fetched.warnings(&request, &found.recall, &index);
+        warnings.extend(of_reranking);
+        warnings.extend((phrases == Phrases::Missing).then(|| PHRASE_MISSING.to_owned()));
+        warnings.extend((phrases == Phrases::TooCommon).then(|| PHRASE_TOO_COMMON.to_owned()));
+        let mut reply = hits::reply(engine, fetched.shard, rows, &request, found.recall, warnings)?;
+        for (id, count) in found.similar {
+            let is_it = |memory: &wire::Memory| memory.id == id.bytes();
+            if let Some(hit) = reply
+                .nodes
+                .iter_mut()
+                .find(|hit| hit.memory.as_ref().is_some_and(is_it))
+            {
+                hit.similar = count;
+            }
+        }
+        if let Some(access) = &deleter {
+            forget::keep_deletable(rows, access, &mut reply);
+        }
+        let view = hits::View {
+            rows,
+            request: &request,
+        };
+        reply.threads = found.threads.iter().map(|thread| view.thread(thread)).collect();
+        if request.compact {
+            name_groups(&index.read(), &mut reply);
+        }
+        if request.later_first {
+            for hit in &mut reply.nodes {
+                views::add_metadata(rows, hit);
+            }
+        }
+        Ok(reply)
+    })
+    .await
+}
+
+/// Chats about two products look alike, so each hit in a channel or a meeting says which one that is.
+fn name_groups(index: &TenantIndex, reply: &mut QueryReply) {
+    let mut known = BTreeMap::new();
+    let hits = reply.turns.iter_mut().filter(|turn| !turn.context);
+    for turn in hits.chain(reply.threads.iter_mut().filter_map(|thread| thread.turns.first_mut())) {
+        let scope = turn.scope.clone().unwrap_or_default();
+        let id = turn.turn_id.as_slice().try_into().map(TurnId::from_bytes);
+        let is_group = || id.is_ok_and(|id| pipeline::is_in_group(index, id));
+        turn.names_group = *known.entry((scope.project, scope.session_id)).or_insert_with(is_group);
+    }
+}
