@@ -14,5 +14,5 @@ if ! cmp -s scripts/encoder/requirements.txt "$tools/installed.txt"; then
 fi
 profile=${WAGGLE_PROFILE:-release}
 say "building waggle-encoder-bench ($profile)"
-cargo build --profile "$profile" -p waggle-recall --features tools --bin waggle-encoder-bench >&2
+cargo build --profile "$profile" -p waggle-tests --features tools --bin waggle-encoder-bench >&2
 exec "$tools/bin/python" scripts/encoder/compare.py "$CARGO_TARGET_DIR/$profile/waggle-encoder-bench" "$@"

@@ -6,7 +6,7 @@ set -euo pipefail
 source "$(dirname "$0")/env.sh"
 source "$(dirname "$0")/steps.sh"
 cd "$WAGGLE_ROOT"
-bin=$(scripts/dist.sh -p waggle-recall -p waggle-tests --bins --features tools)
+bin=$(scripts/dist.sh -p waggle-tests --bins --features tools)
 export WAGGLE_BIN=$bin/waggle
 export WAGGLE_ENCODER_BENCH=$bin/waggle-encoder-bench
 bounded "${BENCH_LIMIT_SECONDS:-7200}" "$bin/waggle-bench" single "$@"

@@ -6,5 +6,5 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/env.sh
 for target in ${FUZZ_TARGETS:-text files convert decompress batch}; do
-    cargo fuzz run --dev --features libfuzzer --sanitizer none --fuzz-dir fuzz "$target" -- -max_total_time="${FUZZ_SECONDS:-60}" -rss_limit_mb=512
+    cargo fuzz run --dev --features libfuzzer --sanitizer none --fuzz-dir tests/fuzz "$target" -- -max_total_time="${FUZZ_SECONDS:-60}" -rss_limit_mb=512
 done

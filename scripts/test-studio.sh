@@ -40,7 +40,7 @@ fi
 set +e
 step "Studio: eslint, tsc and prettier" 300 npm run --silent lint
 step "Client extensions: eslint and tsc" 120 env -C ../.. PATH="$PWD/node_modules/.bin:$PATH" sh -c \
-    'eslint --config gateway/studio/eslint.config.js client/src/connect/extensions && tsc -p client/src/connect/extensions'
+    'eslint --config gateway/studio/eslint.config.js cli/client/src/connect/extensions && tsc -p cli/client/src/connect/extensions'
 step "Studio: API types" 120 node scripts/generate-types.ts --check
 step "Studio: bundle" 120 node scripts/build.ts --check
 step "Studio: browser tests" 1500 npx playwright test "$@"

@@ -13,7 +13,7 @@ fi
 npm run --silent build
 studio=../gateway/studio
 "$studio/node_modules/.bin/eslint" --config "$studio/eslint.config.js" --ignore-pattern src/openapi.ts src tests
-"$studio/node_modules/.bin/prettier" --check --print-width 120 '{src,tests}/*.ts' '!src/openapi.ts' ../examples/*.mts
+"$studio/node_modules/.bin/prettier" --check --print-width 120 '{src,tests}/*.ts' '!src/openapi.ts' ../docs/examples/*.mts
 run_tests() { ../scripts/with-dev.sh "$binary" -- node --test --test-concurrency=1 --test-reporter=spec "$1"/tests/*.test.ts; }
 run_tests .
 

@@ -8,8 +8,8 @@ use clap::{Command, CommandFactory as _};
 use crate::Cli;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
-const SEARCHED: &str = "README.md CHANGELOG.md SECURITY.md docs cli/src cli/runtime/src client/src gateway/src node/server/src node/store/src domain/src \
-    node/federation/src cluster-config/src";
+const SEARCHED: &str = "README.md CHANGELOG.md SECURITY.md docs cli/src cli/runtime/src cli/client/src gateway/src node/server/src \
+    node/store/src lib/domain/src node/federation/src cluster-config/src";
 
 fn files(path: &Path) -> Vec<PathBuf> {
     match fs::read_dir(path) {

@@ -23,7 +23,7 @@ from typing import Any
 
 MODEL = "sentence-transformers/paraphrase-multilingual-MiniLM-L12-v2"
 HERE = Path(__file__).parent
-TABLE = HERE.parent.parent / "language/src/standing/weights.bin"
+TABLE = HERE.parent.parent / "lib/language/src/standing/weights.bin"
 LAYERS, HEADS, BATCH = 12, 12, 2048
 REGULARISATION = 5.0
 # The scales of a token's own feature and of a sentence's ends, against that of its vectors.

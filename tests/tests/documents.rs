@@ -1,4 +1,4 @@
-//! `waggle import --documents --source`, against a server. `formats/tests/documents` has the matching of sections.
+//! `waggle import --documents --source`, against a server. `node/documents/tests` has the matching of sections.
 
 mod converters;
 mod erased_texts;

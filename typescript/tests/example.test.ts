@@ -17,7 +17,7 @@ await test("the example remembers its user", async (t) => {
     await run("npm", ["install", "--offline", "--no-audit", "--legacy-peer-deps", "--prefix", cwd, archive], { cwd });
     for (const name of ["ai", "@ai-sdk"])
         await symlink(join(source, "node_modules", name), join(cwd, "node_modules", name));
-    await copyFile(join(source, "../examples/chat.mts"), join(cwd, "chat.mts"));
+    await copyFile(join(source, "../docs/examples/chat.mts"), join(cwd, "chat.mts"));
     const { baseURL, requests } = await scriptedModel(t);
     const env = {
         WAGGLE_URL: connection.url,

@@ -8,7 +8,7 @@ import { table } from "../src/documents/markdown.ts";
 import { valuesAsMarkdown } from "../src/documents/values.ts";
 import { readWord } from "../src/documents/word/read.ts";
 
-const SHARED = new URL("../../../convert/tests/shared/", import.meta.url);
+const SHARED = new URL("../../../lib/convert/tests/shared/", import.meta.url);
 const ZIP = `
 import io, pathlib, sys, zipfile
 out = io.BytesIO()

@@ -13,7 +13,7 @@
 //!
 //! The same connection carries Berlin's pulls of Lisbon's feed. After an outage, each site goes on from its checkpoint, so
 //! catching up needs no other code. If both sites edited the note meanwhile, each merge finds two revisions of one record.
-//! `domain/src/apply/federation/losers.rs` tells what becomes of them.
+//! `lib/domain/src/apply/federation/losers.rs` tells what becomes of them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -302,7 +302,7 @@ mod tests {
     fn every_word_of_a_rejection_in_the_domain_is_known_here() {
         let mut found = Vec::new();
         words_of_rejections(
-            &PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../domain/src"),
+            &PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../lib/domain/src"),
             &mut found,
         );
         assert!(!found.is_empty(), "apply rejects something");

@@ -115,7 +115,7 @@ class Frameworks(unittest.TestCase):
         env = os.environ | {"MODEL_URL": self.endpoint["base_url"], "MODEL": "scripted", "MODEL_KEY": "dummy"}
 
         def chat(user, text):
-            command = [sys.executable, GUIDE.parents[2] / "examples/chat.py", user]
+            command = [sys.executable, GUIDE.parents[2] / "docs/examples/chat.py", user]
             self.assertEqual(
                 subprocess.check_output(command, input=f"Hello\n{text}\n", env=env, text=True), "Understood.\n" * 2
             )

@@ -24,7 +24,7 @@ fn imports(module: &str, paths: &[String]) -> Result<Vec<String>> {
 
 #[test]
 fn the_domain_imports_only_modules_that_are_declared_earlier() -> Result<()> {
-    let root = read(Path::new("domain/src/lib.rs"))?;
+    let root = read(Path::new("lib/domain/src/lib.rs"))?;
     let layers: Vec<&str> = root
         .lines()
         .filter_map(|line| line.strip_prefix("pub mod ")?.strip_suffix(';'))
@@ -36,7 +36,7 @@ fn the_domain_imports_only_modules_that_are_declared_earlier() -> Result<()> {
             .iter()
             .chain(&["{"])
             .map(|later| format!("crate::{later}"));
-        problems.extend(imports(&format!("domain/src/{layer}"), &later.collect::<Vec<_>>())?);
+        problems.extend(imports(&format!("lib/domain/src/{layer}"), &later.collect::<Vec<_>>())?);
     }
     report(problems)
 }

@@ -11,8 +11,8 @@ use super::repository::{read, report, tracked_files};
 
 /// Files whose documentation paths are test data or belong to another project.
 const FOREIGN_PATHS: [&str; 3] = [
-    "client/src/connect/clients/pi.rs",
-    "language/tests/rows",
+    "cli/client/src/connect/clients/pi.rs",
+    "lib/language/tests/rows",
     "tests/tests/tidy/links.rs",
 ];
 

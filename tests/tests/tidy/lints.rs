@@ -48,7 +48,7 @@ fn deny_toml_has_the_same_lists() -> Result<()> {
 #[test]
 fn the_lints_of_the_pure_domain_include_those_of_the_rest() -> Result<()> {
     // clippy takes the nearest clippy.toml and forgets the one above it.
-    let (general, memory) = (toml_file("clippy.toml")?, toml_file("domain/clippy.toml")?);
+    let (general, memory) = (toml_file("clippy.toml")?, toml_file("lib/domain/clippy.toml")?);
     let general = general.as_table().context("clippy.toml is no table")?;
     let mut problems = Vec::new();
     for (key, value) in general {
@@ -65,7 +65,7 @@ fn the_lints_of_the_pure_domain_include_those_of_the_rest() -> Result<()> {
         problems.extend(
             missing
                 .into_iter()
-                .map(|rule| format!("domain/clippy.toml lacks {key}: {rule}")),
+                .map(|rule| format!("lib/domain/clippy.toml lacks {key}: {rule}")),
         );
     }
     for banned in ["std::collections::HashMap", "std::collections::HashSet"] {
@@ -75,7 +75,7 @@ fn the_lints_of_the_pure_domain_include_those_of_the_rest() -> Result<()> {
             .map(Vec::as_slice)
             .unwrap_or_default();
         if !types.iter().any(|rule| rule_path(rule) == banned) {
-            problems.push(format!("domain/clippy.toml does not ban {banned}"));
+            problems.push(format!("lib/domain/clippy.toml does not ban {banned}"));
         }
     }
     report(problems)

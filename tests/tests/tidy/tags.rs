@@ -7,20 +7,20 @@ use waggle_tests::workspace::root;
 
 use super::repository::{report, tracked_files};
 
-const MODULE: &str = "domain/src/graph/attributes/tags.rs";
+const MODULE: &str = "lib/domain/src/graph/attributes/tags.rs";
 const TAGS: &str =
     "constraint curated decomposed demoted from-output model-worded negated observed pinned requirement todo trap";
 /// Where one of them is a word in another sense: a field, a value of the API, or English.
 const OTHER_SENSES: [(&str, &str); 8] = [
-    ("client/src/commands/curate/operations.rs", "demoted todo trap"),
-    ("client/src/commands/curate/report.rs", "curated"),
-    ("client/src/commands/memory.rs", "trap"),
-    ("client/src/commands/page.rs", "pinned"),
+    ("cli/client/src/commands/curate/operations.rs", "demoted todo trap"),
+    ("cli/client/src/commands/curate/report.rs", "curated"),
+    ("cli/client/src/commands/memory.rs", "trap"),
+    ("cli/client/src/commands/page.rs", "pinned"),
     ("gateway/src/arguments/node_type.rs", "trap"),
-    ("language/src/read/lead_in.rs", "constraint requirement"),
-    ("language/src/text/speaker.rs", "todo"),
+    ("lib/language/src/read/lead_in.rs", "constraint requirement"),
+    ("lib/language/src/text/speaker.rs", "todo"),
     // The original Waggle's tags, which its files keep whatever we store.
-    ("formats/src/waggle/node.rs", "decomposed observed"),
+    ("lib/formats/src/waggle/node.rs", "decomposed observed"),
 ];
 
 #[test]

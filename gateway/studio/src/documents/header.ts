@@ -1,4 +1,4 @@
-// Finds the tables in a grid and the header of each, by the rule of convert/src/write/header.rs.
+// Finds the tables in a grid and the header of each, by the rule of lib/convert/src/write/header.rs.
 
 /** The rows that a header can have. */
 const HEADER_ROWS_MAX = 4;

@@ -1,4 +1,4 @@
-// Writes text and tables as the command line's converter does (convert/src/write.rs). Both are tested on the same files.
+// Writes text and tables as the command line's converter does (lib/convert/src/write.rs). Both are tested on the same files.
 import { type Cell, filled, hasTablesSideBySide, separate, withJoinedHeader } from "./header.ts";
 
 /** Between the lines of a cell. With only a space, 120 above 150 would read as one number. */

@@ -1,4 +1,4 @@
-// Rewrites a Word file before mammoth reads it, by the rules of the command line's converter (convert/src/repair/word.rs).
+// Rewrites a Word file before mammoth reads it, by the rules of the command line's converter (lib/convert/src/repair/word.rs).
 import { DOMParser, XMLSerializer } from "@xmldom/xmldom";
 import JSZip from "jszip";
 import { Numbers } from "./numbers.ts";

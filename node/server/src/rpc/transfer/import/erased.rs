@@ -45,10 +45,12 @@ impl LeftOut {
                 Some((RecordKind::Turn, turn.id.bytes(), ConflictReason::Erased)),
             ),
             // Only apply can mark an ID that is new here as erased.
-            Record::Memory(part) if rows.memory(part.memory.id).is_some() || rows.fate(part.memory.id).is_removed() => (
-                &mut report.memories.unchanged,
-                Some((RecordKind::Memory, part.memory.id.bytes(), ConflictReason::Erased)),
-            ),
+            Record::Memory(part) if rows.memory(part.memory.id).is_some() || rows.fate(part.memory.id).is_removed() => {
+                (
+                    &mut report.memories.unchanged,
+                    Some((RecordKind::Memory, part.memory.id.bytes(), ConflictReason::Erased)),
+                )
+            }
             Record::Link(link)
                 if [link.source, link.target]
                     .iter()

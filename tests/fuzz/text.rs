@@ -2,7 +2,7 @@
 
 #![no_main]
 
-#[path = "../node/recall/tests/analysers.rs"]
+#[path = "../../node/recall/tests/analysers.rs"]
 mod analysers;
 
 use waggle_domain::base::time::Millis;

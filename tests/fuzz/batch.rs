@@ -2,7 +2,7 @@
 
 #![no_main]
 
-#[path = "../proto/tests/generate/mod.rs"]
+#[path = "../../proto/tests/generate/mod.rs"]
 mod generate;
 
 use waggle_domain::base::time::Millis;

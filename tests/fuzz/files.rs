@@ -2,7 +2,7 @@
 
 #![no_main]
 
-#[path = "../formats/tests/readers.rs"]
+#[path = "../../lib/formats/tests/readers.rs"]
 mod readers;
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {

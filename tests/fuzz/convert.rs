@@ -2,7 +2,7 @@
 
 #![no_main]
 
-#[path = "../convert/tests/files.rs"]
+#[path = "../../lib/convert/tests/files.rs"]
 mod files;
 
 libfuzzer_sys::fuzz_target!(|choices: &[u8]| {

@@ -412,7 +412,7 @@ mod tests {
 
     #[test]
     fn the_root_page_has_the_hooks_that_connect_installs() {
-        let page = include_str!("../../../gateway/assets/index.html");
+        let page = include_str!("../../../../gateway/assets/index.html");
         for client in ["claude-code", "codex"] {
             let command = format!("agent-hook {client} --url {{{{url}}}}{EPISODES_FLAG}{EXPLANATIONS_FLAG} || true");
             let lines = page
