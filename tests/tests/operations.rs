@@ -11,7 +11,8 @@ const MARKER: &str = "zebracorn";
 /// The admin operations that `gateway.tenant_admin` also serves on the public listener.
 const ON_BOTH_LISTENERS: &str = "list_team_sites admin_list_people admin_add_person admin_update_person admin_remove_person get_team \
     set_repositories promote demote list_keys invite revoke_key erase get_erasure list_erasure_review create_service_key \
-    mark_reviewed list_end_user_notes withdraw_end_user_note list_projects set_project_members open_project confirm_project edit_projects";
+    mark_reviewed list_end_user_notes withdraw_end_user_note list_projects set_project_members open_project confirm_project edit_projects \
+    list_erased_texts lift_erased_text";
 
 /// A valid value for a required argument. Ids are those of another tenant.
 fn example(name: &str, schema: &Value, foreign: &[String; 3]) -> Value {

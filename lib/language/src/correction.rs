@@ -4,7 +4,7 @@ use waggle_domain::base::kind::Kind;
 use waggle_domain::base::time::Millis;
 
 use crate::fragment::sentences;
-use crate::read::{PairOutcome, StatementInput, compare, read_statement};
+use crate::read::{PairOutcome, StatementInput, compare, has_denial, read_statement};
 use crate::values::{Value, values};
 use crate::wording::Wording;
 
@@ -39,7 +39,13 @@ impl Correction {
         let new = Wording::of(new_text);
         // A statement without an amount, a date or a name has its value in an ordinary word, as in "Indent with tabs".
         let changes_a_word = old_values.is_empty() && !old.has_inner_name() && new.changes_a_word_of(&old);
+        // "Never fire the kiln on a Sunday" and "Fire the kiln on any day" have no word in each other's place.
+        let lifts_a_ban = new.shared(&old) > 1
+            && has_denial(old_text, said_at)
+            && !has_denial(new_text, said_at)
+            && !old_text.starts_with(new_text.trim_end_matches('.'));
         let is_change = !replaced.is_empty()
+            || lifts_a_ban
             || new.changes_a_name_of(&old)
             || changes_a_word
             || are_opposed(old_text, new_text, said_at);
@@ -118,6 +124,21 @@ mod tests {
             ("The hull is pianted blue.", "The hull is painted blue.", false),
             ("The hull is painted blue.", "the hull is painted blue", false),
             ("We use Redis for sessions.", "We do not use Redis for sessions.", true),
+            (
+                "Never paint the hull in winter.",
+                "Paint the hull whenever you like.",
+                true,
+            ),
+            (
+                "Never paint the hull in winter.",
+                "Don't paint the hull in winter.",
+                false,
+            ),
+            (
+                "The mooring fee is due weekly, and is not refunded.",
+                "The mooring fee is due weekly.",
+                false,
+            ),
         ] {
             assert_eq!(Correction::of(old, new, NOW).is_some(), is_correction, "{new}");
         }

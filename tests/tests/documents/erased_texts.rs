@@ -249,7 +249,7 @@ async fn a_deleted_message_stays_deleted_when_its_masking_changes() -> Result<()
     };
     let first = erase("555 0142").await?;
     let stored = import().await?;
-    let route = format!("DELETE /api/transcripts/{}", text(&stored, "/0/id"));
+    let route = format!("DELETE /api/transcripts/{}", text(&stored, "/0/transcript_id"));
     office.ben.call(&route, json!({})).await?;
     erase("555 0199").await?;
     assert_eq!(import().await?, json!([]));

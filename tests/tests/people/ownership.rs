@@ -199,7 +199,7 @@ async fn an_erasure_reaches_the_answer_and_what_came_from_a_deleted_turn() -> Re
         {
             team.lead
                 .call(
-                    &format!("DELETE /api/transcripts/{}", text(turn, "/transcript_id")),
+                    &format!("DELETE /api/transcripts/{}?alone=true", text(turn, "/transcript_id")),
                     json!({}),
                 )
                 .await?;

@@ -27,7 +27,7 @@ const SHOW_NO_DATA: &str = "list_context_turns dedup_candidates download_link ex
     get_approval get_me get_transcript_stats get_usage list_approvals list_names list_people list_users memory_capabilities \
     end_grant list_grants list_projects list_restore_erasures list_trash list_sources list_pages list_sections list_own_projects \
     name_authors read_uncurated stream_approvals admin_list_people compare_replicas get_audit_retention get_cluster get_erasure \
-    list_busiest list_team_sites get_team list_end_user_notes list_erasure_review count_matches \
+    list_busiest list_team_sites get_team list_end_user_notes list_erasure_review list_erased_texts count_matches \
     list_conditions get_load get_policy get_quotas get_retention get_tenant list_keys list_moves list_quarantine list_retention_runs list_sites list_tenants";
 /// The audit log has the IDs of all memories, and no text.
 const SHOW_IDS: &str = "list_audit_events read_audit_chain";

@@ -228,7 +228,9 @@ async fn peers_and_copies_keep_deleted_passages_hidden_and_erased_text_out() -> 
     here.lead
         .send("POST /api/graph/import?accept_unsearched=true", &export)
         .await?;
-    here.lead.assert_has(&[SECRET], &[]).await?;
+    here.lead
+        .assert_has(&["Ask [REDACTED:erased] for the door code"], &["zebrafish"])
+        .await?;
     here.dev.stop().and(there.dev.stop())
 }
 

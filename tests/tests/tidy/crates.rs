@@ -149,6 +149,7 @@ const FOR_TESTS: &[(&str, &str)] = &[
     ("waggle-language", "waggle-config"),
     ("waggle", "waggle-launcher"),
     ("waggle-tests", "waggle-chaos"),
+    ("waggle-tests", "waggle-formats"),
 ];
 
 /// Libraries that only some of our crates may name, so that each can be replaced in one place.

@@ -132,7 +132,7 @@ impl TenantRows<'_> {
     }
 
     /// Whether an item was deleted for good before an erasure searched the tenant, so that it may have the erased text.
-    pub(crate) fn escaped_search(&self, id: impl Into<ErasedId>) -> bool {
+    pub fn escaped_search(&self, id: impl Into<ErasedId>) -> bool {
         let gone_at = self
             .removal(id)
             .filter(|removal| removal.cause.uses_trash())

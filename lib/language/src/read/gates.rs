@@ -3,6 +3,7 @@
 //! Strict on purpose: a true duplicate that stays costs little, a false merge loses a memory.
 
 use waggle_domain::base::kind::Kind;
+use waggle_domain::base::time::Millis;
 
 use super::canonical::Atom;
 use super::term::{Term, TermKind};
@@ -98,6 +99,11 @@ fn sorted(reading: &Reading, wanted: impl Fn(&Term) -> bool) -> Vec<&str> {
 
 fn listed(reading: &Reading, list: WordList) -> Vec<&str> {
     sorted(reading, |t| t.kind == TermKind::Word && is_in(list, &t.lower))
+}
+
+/// Whether a text denies or forbids anything.
+pub(crate) fn has_denial(text: &str, said_at: Millis) -> bool {
+    polarity(&read(text, "", said_at)).0 > 0
 }
 
 /// Negations by number, and every opposite by word.

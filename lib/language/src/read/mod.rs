@@ -39,6 +39,7 @@ pub(crate) mod words;
 pub(crate) use affirmed::retracts_earlier_change;
 pub(crate) use compare::is_repeat;
 pub use compare::{PairOutcome, compare};
+pub(crate) use gates::has_denial;
 pub use gates::{Gate, blocking_gates};
 
 use waggle_domain::base::kind::{Kind, Modality};

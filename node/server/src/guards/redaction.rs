@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::time::Millis;
-use waggle_domain::federation::{Batch, Refusal};
+use waggle_domain::federation::{Batch, RecordKey, Refusal};
 use waggle_domain::governance::projects::PolicyView;
 use waggle_domain::governance::redaction::SECTION;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -139,8 +139,15 @@ pub(crate) fn screen(engine: &Engine, rows: TenantRows<'_>, mut batch: Batch) ->
     let erased = engine.erased_texts.texts_of(rows);
     if policies.settings.has_section(SECTION) || !erased.is_empty() {
         with_pass(engine, &policies, Texts::Stored, |pass| {
-            pass.mask_erased(&erased, Millis(0));
+            let none = Arc::default();
             for shipped in std::mem::take(&mut batch.records) {
+                // A peer restores what this site lost before an erasure. Apply answers with a deletion, which takes the peer's copy too.
+                let is_answered = match shipped.record.key {
+                    RecordKey::Memory(id) => rows.escaped_search(id),
+                    RecordKey::Turn(id) => rows.escaped_search(id),
+                    _ => false,
+                };
+                pass.mask_erased(if is_answered { &none } else { &erased }, Millis(0));
                 if pass.admits(&shipped.record) {
                     batch.records.push(shipped);
                 } else {
