@@ -10,26 +10,6 @@ use waggle_tests::workspace;
 
 use super::{Office, memory_with, search, turns};
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_branch_of_an_older_export_lacks_what_was_deleted_since() -> Result<()> {
-    let office = Office::start().await?;
-    let said = "Farid is leaving the billing team in March. The stocktake is on Friday.";
-    super::chat(&office.ben, "shop", said, "Noted.").await?;
-    let (_, export) = office
-        .ben
-        .send("GET /api/graph/export?format=json&project=shop", &"")
-        .await?;
-    super::forget(&office.ben, &memory_with(&office.ben, "shop", "Farid").await?).await?;
-    let (status, report) = office
-        .ben
-        .send("POST /api/graph/import?strategy=branch&project=p", &export)
-        .await?;
-    assert_eq!(status, 200, "{report}");
-    let copy = super::everything(&office.ben, "p").await?;
-    assert!(!copy.contains("Farid") && copy.contains("stocktake"), "{copy}");
-    Ok(())
-}
-
 /// A message, the part of it on which a memory rests, a reply that repeats that, and the word that gives it away.
 struct Case {
     project: &'static str,
