@@ -90,7 +90,10 @@ impl Wording {
             .any(|(own, theirs)| {
                 let likeness = strsim::normalized_damerau_levenshtein(&self.words[own], &other.words[theirs]);
                 let is_new = !informative_terms(&self.words[own]).is_subset(&other.terms);
-                likeness < RESPELLING_MIN && is_new && other.is_term(theirs)
+                // The "t" of "don't" is no word.
+                let is_fragment = |word: &String| word.len() == 1 && word.starts_with(char::is_alphabetic);
+                let are_words = !is_fragment(&self.words[own]) && !is_fragment(&other.words[theirs]);
+                are_words && likeness < RESPELLING_MIN && is_new && other.is_term(theirs)
             })
     }
 

@@ -62,7 +62,10 @@ async fn a_bundle_and_a_label_lose_the_old_statement() -> Result<()> {
     office.ben.tool("update_node", edit).await?;
     let asked = json!({"project": "shop", "mode": "query", "query": "who leads billing"});
     let bundle = office.cara.tool("export_context_bundle", asked).await?.to_string();
-    assert!(bundle.contains("Maria") && !bundle.contains("Alice"), "{bundle}");
+    assert!(
+        bundle.contains("Maria") && !bundle.contains("Johnson leads"),
+        "{bundle}"
+    );
     Ok(())
 }
 

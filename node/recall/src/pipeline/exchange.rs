@@ -8,6 +8,7 @@ use waggle_domain::base::kind::Role;
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::correction::Correction;
 use waggle_language::extract::mask_own_output;
 use waggle_language::text::cues::informative_terms;
 use waggle_language::text::{speaker_of, word_terms};
@@ -143,7 +144,7 @@ fn source_terms(cx: &Context<'_>, turn: &Turn, memory: &Memory) -> BTreeSet<Stri
         .collect()
 }
 
-/// Whether somebody has swapped a word of a rule that a turn stated. Any word of a rule may carry its sense.
+/// Whether somebody has corrected, or swapped a word of, a rule that a turn stated. Any word of a rule may carry its sense.
 pub fn was_corrected(rows: TenantRows<'_>, request: &Request, turn: &Turn) -> bool {
     let is_reworded = |memory: Memory| {
         let memory = rows.line(&memory).continuation().unwrap_or(memory);
@@ -152,7 +153,10 @@ pub fn was_corrected(rows: TenantRows<'_>, request: &Request, turn: &Turn) -> bo
         }
         let present = Wording::of(&memory.content);
         let mut versions = rows.versions(memory.id, PARTS_MAX).into_iter();
-        versions.any(|earlier| present.changes_a_word_of(&Wording::of(&earlier.content)))
+        versions.any(|earlier| {
+            present.changes_a_word_of(&Wording::of(&earlier.content))
+                || Correction::of(&earlier.content, &memory.content, memory.valid_from).is_some()
+        })
     };
     let mut memories = turn.memories.iter().take(PARTS_MAX).filter_map(|id| rows.memory(*id));
     request.recorded_by().is_none() && memories.any(is_reworded)
