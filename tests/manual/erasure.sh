@@ -45,6 +45,7 @@ before() {
             printf '# Demo\n\nAsk IT for the password. Book the demo room a day ahead.\n' > wiki/demo.md
             waggle import --documents --project handbook --source wiki ./wiki
             RECEIPT=$(waggle erase --records | awk 'NR == 2 { print $2 }')
+            export RECEIPT
             ;;
         'waggle erase --pattern'*)
             eventually grep -q 'is ready' tokyo.log

@@ -267,10 +267,10 @@ test("deleting a note lists the person's own messages that say it too", async ({
     await expect(page.getByRole("dialog")).toBeHidden();
     const stored = JSON.stringify(await api.call("GET", "/api/graph/transcripts"));
     expect(["remind me", "so is the", "I heard"].map((words) => stored.includes(words))).toEqual([false, true, true]);
-await button(page, "Undo").click();
-await expect(page.getByText("Restored.")).toBeVisible();
-expect(JSON.stringify(await api.call("GET", "/api/graph/transcripts"))).toContain("remind me");
-expect(JSON.stringify(await api.call("GET", `/api/graph/nodes/${id}`))).toContain("Dr Rossi");
+    await button(page, "Undo").click();
+    await expect(page.getByText("Restored.")).toBeVisible();
+    expect(JSON.stringify(await api.call("GET", "/api/graph/transcripts"))).toContain("remind me");
+    expect(JSON.stringify(await api.call("GET", `/api/graph/nodes/${id}`))).toContain("Dr Rossi");
 });
 
 test("a revoked service gets a new key with its limits", async ({ page, dev, tenant }) => {

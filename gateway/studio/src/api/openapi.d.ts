@@ -9,7 +9,7 @@
 // 66f1414e68b4341f edit_projects
 // 112671c33b1ead4b empty_trash
 // e331d4380cbd7ed8 end_grant
-// d6c484908ef92658 erase
+// fbe21ffff3202ed5 erase
 // 62426016739897cc get_approval
 // 1f4de411b32d173c get_cluster
 // 3d15bc6345251e67 get_edge
@@ -20,7 +20,7 @@
 // 6da1e767bc3c18a1 get_stats
 // 7a9665c2afd2434b get_team
 // a8da51e2adab05ec get_usage
-// 36e5796aca0943e3 handoff
+// a6e3a184c5f59e1e handoff
 // 31c60d886e0a077f import_file
 // 5a4c7cb9c867f58f import_pages
 // 76f46d2938b57763 invite
@@ -1391,10 +1391,13 @@ export interface components {
             dry_run: boolean;
             evidence: number;
             files?: components["schemas"]["FileToClean"][];
+            guessable?: boolean;
             links: number;
             memories: number;
             next: string | null;
+            not_recorded?: string;
             other_authors?: string[];
+            receipt?: string;
             removed?: string[];
             residue?: {
                 [key: string]: number;
@@ -1507,6 +1510,7 @@ export interface components {
             warnings?: string[];
         };
         FileToClean: {
+            masked?: boolean;
             path: string;
             project: string;
             source?: string;
@@ -4564,7 +4568,7 @@ export interface operations {
             query?: {
                 dry_run?: boolean;
                 episodes?: boolean;
-                first_position?: number;
+                first_position?: number | null;
                 tool_boundary_splits_blocks?: boolean;
             };
             header?: never;

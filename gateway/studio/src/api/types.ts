@@ -54,6 +54,7 @@ export type Sites = Schemas["Overview"];
 export interface Tools {
     canonicalize_node: Tool<"canonicalize_node">;
     dedup_candidates: Tool<"dedup_candidates", { pairs: DuplicatePair[] }>;
+    delete_node: Tool<"delete_node">;
     get_node_history: Tool<"get_node_history", { node: FullMemory | Schemas["Tombstone"]; related_nodes?: Memory[] }>;
     get_stats: Tool<"get_stats">;
     list_conflicts: Tool<"list_conflicts", { conflicts: Conflict[] }>;

@@ -40,13 +40,13 @@ export function BulkDialog({ action, memories, onClose }: Props) {
     const [withSources, setWithSources] = useState(false);
     const [progress, setProgress] = useState<number>();
     /** Of the memories that went together with their turns. */
-const batches = useRef(new Map<string, number[]>()).current;
-const apply = async (memory: FullMemory) => {
-if (action === "delete") {
-    const deleted = await deleteMemory(memory, withSources);
-    if (deleted.batches.length) batches.set(memory.id, deleted.batches);
-    return;
-}
+    const batches = useRef(new Map<string, number[]>()).current;
+    const apply = async (memory: FullMemory) => {
+        if (action === "delete") {
+            const deleted = await deleteMemory(memory, withSources);
+            if (deleted.batches.length) batches.set(memory.id, deleted.batches);
+            return;
+        }
         const headers = { "idempotency-key": `studio close ${memory.id} ${String(memory.version)}` };
         const body = { expected_version: memory.version, valid_to: "now" };
         await patiently(() => request("PATCH", memoryPath(memory.id), { headers, body }));
@@ -75,8 +75,8 @@ if (action === "delete") {
             const undo = async () => {
                 if (action === "delete") {
                     for (const batch of [...batches.values()].flat().toReversed()) await restoreBatch(batch);
-const alone = applied.filter((id) => !batches.has(id));
-changed(batches.size && !alone.length ? "Restored." : await restoreEach(alone.toReversed()));
+                    const alone = applied.filter((id) => !batches.has(id));
+                    changed(batches.size && !alone.length ? "Restored." : await restoreEach(alone.toReversed()));
                     return;
                 }
                 for (const id of applied) await patiently(() => reopen(id));

@@ -37,7 +37,6 @@ async function read(id: string): Promise<FullMemory> {
     }
 }
 
-
 export function NoteMenu({ id, project, text, isSection, more = [] }: Props) {
     const { changed } = useWorkspace();
     const mayWrite = useMayWrite()(project);
@@ -46,10 +45,10 @@ export function NoteMenu({ id, project, text, isSection, more = [] }: Props) {
         { view: "edit" | "move"; memory: FullMemory } | { view: "delete" | "error" }
     >();
     const [messages, setMessages] = useState<string[]>([]);
-const close = () => {
-    setOpened(undefined);
-    setMessages([]);
-};
+    const close = () => {
+        setOpened(undefined);
+        setMessages([]);
+    };
     const open = (view: "edit" | "move") => () =>
         action.run(async () => {
             setOpened({ view: "error" });
@@ -57,7 +56,7 @@ const close = () => {
         });
     const confirm = async () => {
         const { batches } = await deleteMemory({ id }, false, messages);
-const undo = undoOfBatches(batches, changed) ?? (isHandle(id) ? undefined : await undoOf(id, project, changed));
+        const undo = undoOfBatches(batches, changed) ?? (isHandle(id) ? undefined : await undoOf(id, project, changed));
         close();
         changed("Deleted.", undo);
     };

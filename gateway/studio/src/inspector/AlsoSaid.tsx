@@ -66,9 +66,13 @@ export function AlsoSaid({ id, text, chosen, onChange }: Props) {
                             </small>
                         </div>
                         {chosen.includes(turn.turn_id) && <span class="badge">deleted with the note</span>}
-<button type="button" class={chosen.includes(turn.turn_id) ? "small" : "small danger"} onClick={() => toggle(turn)}>
-{chosen.includes(turn.turn_id) ? "Keep message" : "Delete message"}
-</button>
+                        <button
+                            type="button"
+                            class={chosen.includes(turn.turn_id) ? "small" : "small danger"}
+                            onClick={() => toggle(turn)}
+                        >
+                            {chosen.includes(turn.turn_id) ? "Keep message" : "Delete message"}
+                        </button>
                     </li>
                 ))}
             </ul>

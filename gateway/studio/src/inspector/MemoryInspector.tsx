@@ -190,15 +190,17 @@ function Actions({ memory, reload }: { memory: FullMemory; reload: () => void })
     const canWrite = useMayWrite()(memory.project);
     const [dialog, setDialog] = useState<"edit" | "delete">();
     const [withSources, setWithSources] = useState(false);
-const [messages, setMessages] = useState<string[]>([]);
-const close = () => {
-    setDialog(undefined);
-    setMessages([]);
-};
+    const [messages, setMessages] = useState<string[]>([]);
+    const close = () => {
+        setDialog(undefined);
+        setMessages([]);
+    };
     useShortcut("e", canWrite && (() => setDialog("edit")));
 
     const remove = async () => {
-        let deleted: Deleted; try { deleted = await deleteMemory(memory, withSources, messages);
+        let deleted: Deleted;
+        try {
+            deleted = await deleteMemory(memory, withSources, messages);
         } catch (error) {
             if (!(error instanceof ApiError && error.code === "version_conflict")) throw error;
             reload();
@@ -207,7 +209,7 @@ const close = () => {
             });
         }
         const { turns, batches } = deleted;
-const undo = turns ? undoOfBatches(batches, changed) : await undoOf(memory.id, memory.project, changed);
+        const undo = turns ? undoOfBatches(batches, changed) : await undoOf(memory.id, memory.project, changed);
         navigate(toMemory());
         changed(turns ? `Memory and ${count(turns, "turn")} deleted.` : "Memory deleted.", undo);
     };

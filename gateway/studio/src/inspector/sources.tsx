@@ -35,12 +35,14 @@ export async function deleteMemory(
     const sources = withSources ? (unfinished.get(id) ?? (await sourcesOf(id))) : [];
     if (withSources) unfinished.set(id, sources);
     const turns = [...new Set([...sources, ...messages])];
-    const batches = [];
+    const batches: number[] = [];
     let held: ApiError | undefined;
     for (let start = 0; start === 0 || start < turns.length; start += DELETED_AT_ONCE) {
         const also = turns.slice(start, start + DELETED_AT_ONCE);
         try {
-            const { batch } = await patiently(() => tool("delete_node", { node_id: id, also, expected_version: version }));
+            const { batch } = await patiently(() =>
+                tool("delete_node", { node_id: id, also, expected_version: version }),
+            );
             if (typeof batch === "number") batches.push(batch);
         } catch (error) {
             if (error instanceof ApiError && error.code === "pending_approval") held = error;
