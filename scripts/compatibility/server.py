@@ -103,7 +103,7 @@ def configuration() -> Iterator[str]:
     # A test of waggle-config keeps this table equal to the registry of keys.
     table = (lists.ROOT / "docs/reference/configuration.md").read_text().split("<!-- keys: generated -->")[1]
     yield from re.findall(r"(?m)^\| `([a-z_]+\.[a-z_0-9.]+)` \|", table)
-    yield from in_source(r'(?<!\.env\()(?<!env_remove\()"(WAGGLE_[A-Z][A-Z_0-9]*)"', "cli", "client", "cluster-config")
+    yield from in_source(r'(?<!\.env\()(?<!env_remove\()"(WAGGLE_[A-Z][A-Z_0-9]*)"', "cli", "cluster-config")
 
 
 def policy() -> Iterator[str]:

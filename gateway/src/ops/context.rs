@@ -24,7 +24,7 @@ use crate::state::App;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Surface {
     Mcp,
-    /// MCP, at the endpoint whose default format is text.
+    /// MCP, at the endpoint whose default format is text, and whose deletions also hide what repeats the item.
     Agent,
     Rest,
 }

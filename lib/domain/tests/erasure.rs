@@ -250,7 +250,7 @@ fn retention_spares_what_is_in_use_and_checks_again_in_apply() {
     assert_eq!(kept, [1, 2, 3, 4, 5, 7, 8]);
     let run = shard.rows().retention().runs.remove(0);
     assert_eq!((run.memories, run.links, run.turns), (2, 1, 2));
-    assert!(shard.rows().tombstone(memory(6)).is_some() && shard.rows().is_erased(turn(6)));
+    assert!(shard.rows().tombstone(memory(6)).is_some() && shard.rows().is_gone(turn(6)));
     assert_eq!(shard.rows().transcript_totals_of("p").rows, 7);
     let title = shard.rows().session("p", "s").map(|session| session.title);
     assert_eq!(title.as_deref(), Some("apple"), "it quotes a turn that stays");

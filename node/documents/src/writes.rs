@@ -14,7 +14,7 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::{MemoryAttributes, facts, tags};
 use waggle_domain::graph::memory::{Memory, VectorDraft};
 use waggle_domain::graph::section::{SectionLocation, wording_of};
-use waggle_domain::query::fate::Fate;
+
 use waggle_domain::state::command::{NewEvidence, NewMemory, Remember, UpdateMemory};
 use waggle_domain::state::sections::{ChangeSections, Revision};
 use waggle_formats::redaction::ERASED_PLACEHOLDER;
@@ -384,7 +384,7 @@ impl<'w, 'a> Writer<'w, 'a> {
         let rows = self.import.rows;
         let first = first_id(self.import, place.page, place.heading, &place.units);
         for id in generations(first) {
-            let is_free = rows.fate(id) == Fate::Unknown;
+            let is_free = !rows.fate(id).was_stored() && !rows.was_erased(id);
             if is_free && self.used.insert(id) {
                 return Ok(id);
             }

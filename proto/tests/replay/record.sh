@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # usage: proto/tests/replay/record.sh FORMAT CHECKOUT
 # Writes format-FORMAT.bin with the code of that format's release. CHECKOUT is a scratch clone at the release's commit.
+# It knows the code of formats 1 to 9. Later releases have the domain in lib/domain, and three types of command.
 set -euo pipefail
 here=$(realpath "$(dirname "$0")")
 cd "$2"

@@ -12,7 +12,9 @@
 //! item, which is how a later import knows to leave the item out. The released names `TenantKey::Erased` and `ErasedId` stand for the key of
 //! any flag, and not only for erasures.
 //!
-//! Deleting a memory starts in `apply::delete`, and deleting a turn at `TurnChange::Delete` in `apply::transcripts`.
+//! An agent's deletion starts in `apply::forget`, which calls `apply::delete` for each memory. Deleting a turn starts at
+//! `TurnChange::Delete` in `apply::transcripts`, and restoring at `RecoveryStep::Untrash` in `apply::recovery`. `query::fate` says what has
+//! become of an item.
 
 mod destroy;
 mod former_sources;

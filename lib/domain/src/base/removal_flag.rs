@@ -46,7 +46,7 @@ use super::statement::Fingerprint;
 /// | `Reviewed` | An administrator's review | The list of what erasures left to review | 10 |
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RemovalFlag<'a> {
-    /// The memory, turn, link or evidence with this ID was removed.
+    /// The turn, link or evidence with this ID was removed. A memory has a tombstone instead, and this flag only if none was written.
     Gone(ErasedId),
     /// The session with this project key and name lost its title, which quotes a turn.
     TitleRemoved(&'a str, &'a str),

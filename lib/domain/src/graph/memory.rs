@@ -378,7 +378,7 @@ pub struct Tombstone {
     pub of: Option<Erased>,
 }
 
-/// What a tombstone keeps of a memory: where and what sort it was, and a hash that proves which text was erased without
+/// What the tombstone of any deletion keeps of a memory: where and what sort it was, and a hash that proves which text went without
 /// telling it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Erased {

@@ -6,7 +6,7 @@ use crate::base::time::Millis;
 
 /// The policy setting for the number of days that a deletion stays in the trash.
 pub(crate) const TRASH_DAYS: &str = "trash.days";
-/// Its value for a tenant that was first written to in format 4. For an older one it is 0.
+/// Its default. Before format 10, a tenant that was first written to before format 4 has 0 instead.
 pub(crate) const TRASH_DAYS_DEFAULT: u32 = 14;
 
 /// The numbers are persisted.

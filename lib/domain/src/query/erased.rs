@@ -10,7 +10,7 @@ use crate::graph::record::{MemoryRecord, Record};
 use crate::graph::transcript::{Message, Session, Turn};
 use crate::state::tables::typed::TenantRows;
 
-/// Answers whether something was erased here.
+/// Answers whether an import must leave a record out, because it was deleted or erased here. `TenantRows::fate` tells the two apart.
 #[derive(Clone, Copy)]
 pub struct Erased<'a> {
     rows: TenantRows<'a>,

@@ -238,7 +238,7 @@ impl TenantRows<'_> {
     pub(crate) fn evidence_lineage(self, id: EvidenceId) -> impl Iterator<Item = EvidenceId> {
         std::iter::successors(Some(id), move |id| {
             let next = self
-                .is_erased(*id)
+                .is_gone(*id)
                 .then(|| EvidenceId::from_bytes(super::undelete::successor(id.bytes(), b"restored")))?;
             Some(id.act().map_or(next, |act| next.with_act(act)))
         })

@@ -1,5 +1,5 @@
-//! Brings deleted memories back from an export. A deletion is final for its ID, here and at every peer, so each returns under a
-//! new one that is derived from the old: the same import again meets the same IDs. What was erased on request never returns.
+//! Brings deleted memories back from an export. Only the trash can give a memory its ID back (`apply::removal::untrash`), so each returns
+//! under a new one that is derived from the old: the same import again meets the same IDs. What was erased on request never returns.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,8 @@
 //! Replicated intents. A command has no behaviour: everything uncertain (ids, times, vectors, extracted drafts) was
 //! decided before the proposal and is carried inside. `apply` gives each its effect.
 
+use std::fmt;
+
 use crate::base::format::FormatVersion;
 use crate::base::id::{EvidenceId, LinkId, MemoryId, PairId, Principal, RequestId, TenantId, TurnId};
 use crate::base::kind::{Confidence, Kind, Origin, Relationship, Role};
@@ -48,11 +50,22 @@ pub struct Request {
 }
 
 /// What to do. Numbers of the persisted format are in `proto/log`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub enum Command {
     Cluster(ClusterCommand),
     Shard(ShardCommand),
     Tenant(TenantCommand),
+}
+
+/// A command's own name says of which sort it is, as in the log's messages.
+impl fmt::Debug for Command {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Cluster(command) => command.fmt(f),
+            Self::Shard(command) => command.fmt(f),
+            Self::Tenant(command) => command.fmt(f),
+        }
+    }
 }
 
 /// Changes the meta shard, which knows the cluster's nodes, tenants and credentials.

@@ -160,7 +160,7 @@ pub enum TenantKey {
     Vector(Item),
     /// Items whose vector is to come.
     AwaitsVector(Item),
-    /// An erased memory.
+    /// A memory that was deleted or erased.
     Tombstone(MemoryId),
     /// The outcome of a request id.
     Request(RequestId),
@@ -176,7 +176,7 @@ pub enum TenantKey {
     MessageOf(TurnId),
     /// How often a memory was of use. None: never.
     Usage(MemoryId),
-    /// What was cleared, so that no import and no hand-off brings it back.
+    /// Any [`RemovalFlag`](crate::base::removal_flag::RemovalFlag), and not only that of an erasure.
     Erased(ErasedId),
     /// The installed copy of the tenant's policy.
     Policy,

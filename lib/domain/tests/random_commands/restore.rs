@@ -70,13 +70,13 @@ proptest! {
                     let is_erased = live.tombstone(live.follow(memory.id)).is_some();
                     prop_assert_eq!(rows.memory(memory.id).is_none(), is_erased, "{:?}", key);
                 }
-                Row::Turn(turn) => prop_assert_eq!(rows.turn(turn.id).is_none(), live.is_erased(turn.id), "{:?}", key),
+                Row::Turn(turn) => prop_assert_eq!(rows.turn(turn.id).is_none(), live.is_gone(turn.id), "{:?}", key),
                 _ => {}
             }
         }
         for entry in restored.rows() {
             if let (Key::Tenant(..), Row::Evidence(evidence)) = entry {
-                prop_assert!(!live.is_erased(evidence.id), "{:?}", evidence);
+                prop_assert!(!live.is_gone(evidence.id), "{:?}", evidence);
             }
         }
     }

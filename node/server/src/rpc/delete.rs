@@ -19,6 +19,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: DeleteMemoryRequest) -
     for other in &request.also {
         named.push(wire::memory_id("also", other)?);
     }
+    // Every call of `/mcp/agent` goes this way, and so does any other that gives a reason.
     if request.forgets {
         super::forget::check_quote(Some(&request.request))?;
         let reason = if request.is_correction {

@@ -132,8 +132,10 @@ impl Records<'_, '_> {
             .rows()
             .removal(id)
             .is_some_and(|removal| removal.cause.uses_trash());
-        // Erasing an edit undoes no deletion, and a peer's trash undoes no erasure.
-        let is_outdated = (is_erasure && is_next && was_deleted) || self.tx.rows().escaped_search(id);
+        // The peer has erased an edit of a note that was deleted here meanwhile. That must not bring the note back.
+        let only_erases_an_edit = is_erasure && is_next && was_deleted;
+        // The note had left this site's trash when an erasure searched for a text, so the peer's copy may have that text.
+        let is_outdated = only_erases_an_edit || self.tx.rows().escaped_search(id);
         if is_outdated {
             removal::purge(self.tx, id);
         }

@@ -156,7 +156,7 @@ impl TenantRows<'_> {
     }
 
     /// Whether a removal has left a row with this key. For an item's own ID, that is so after a clear too, which can be undone.
-    pub fn is_erased(&self, id: impl Into<ErasedId>) -> bool {
+    pub fn is_gone(&self, id: impl Into<ErasedId>) -> bool {
         self.has_flag_key(id.into())
     }
 
