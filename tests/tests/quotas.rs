@@ -95,7 +95,7 @@ async fn a_full_quota_refuses_growth_and_nothing_else() -> Result<()> {
         .ok()?;
     quota(&world, "set --stored-bytes 0").await?;
     let id = long.str("id")?;
-    let update = |content: &str| json!({"node_id": id, "content": content});
+    let update = |content: &str| json!({"node_id": id, "label": "The staging cluster restarts every Sunday", "content": content});
     let retire = json!({"node_id": id, "valid_to": "in 2 days"});
     one.call("update_node", retire).await?.ok()?;
     assert_refused(

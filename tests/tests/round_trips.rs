@@ -133,7 +133,13 @@ async fn work_over(world: &World, key: &str) -> Result<()> {
         .call("list_conflicts", json!({"limit": 20, "token_budget": 20_000}))
         .await?
         .ok()?;
+    // A memory may be in several conflicts, and cannot win one after it has lost another.
+    let mut losers = Vec::new();
     for conflict in conflicts.list("conflicts").iter().step_by(2) {
+        if losers.contains(&&conflict["edge"]["source_id"]) || losers.contains(&&conflict["edge"]["target_id"]) {
+            continue;
+        }
+        losers.push(&conflict["edge"]["target_id"]);
         let arguments = json!({
             "edge_id": conflict["edge"]["id"], "winner": conflict["edge"]["source_id"], "resolution_note": "decided \u{2713}",
         });

@@ -216,7 +216,7 @@ async fn f1_f19_the_past_of_a_memory_is_told_from_either_end_of_a_link() {
         ]
     );
     assert!(history.versions.iter().all(|version| version.author == "key:a"));
-    assert_eq!(history.versions[0].changed, ["content"]);
+    assert_eq!(history.versions[0].changed, ["label", "content"]);
     assert_eq!(history.evidence.len(), 3);
     // F1: the target of a link is as good a start as its source.
     let target = node.history(&reason).await;
