@@ -14,7 +14,7 @@ const OUTPUTS = {
       get_me claim_key list_people add_person update_person remove_person get_usage list_names
       list_trash restore_trash empty_trash list_grants end_grant get_team invite erase show_recalled
       list_end_user_notes timeline list_busiest list_own_projects list_projects set_project_members
-      list_sources list_pages list_sections import_pages remove_pages edit_projects`,
+      list_sources list_pages list_sections import_pages remove_pages edit_projects delete_node`,
     "../../typescript/src/openapi.ts":
         "delete_node get_node get_node_history prime_context query_graph store_node update_node",
 };

@@ -130,7 +130,7 @@ test("an upload has its date, and text in the place of an erased row waits for a
     await signIn(page, hana, `#project=${project}`);
     await upload(page, "Add documents", contacts("| Dmitri Volkov | 111 |"), file("Pets.md", "Dogs are welcome."));
     await expect(list(page, "Documents").getByRole("listitem").first()).toContainText(/\d|just now|today/);
-    await hana.call("POST", "/api/admin/erasures", { text: "Dmitri Volkov" });
+    await hana.call("POST", "/api/admin/erasures", { pattern: "Dmitri Volkov" });
 
     await upload(page, "Add documents", contacts("| Olga Berg | 444 |"));
     await expect(outcomes(page)).toContainText([

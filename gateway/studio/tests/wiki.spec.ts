@@ -341,7 +341,8 @@ test("what a service worded last is found, and deleting it brings back what it r
         await page.getByRole("row", { name: text }).getByRole("checkbox").check();
     const deleted: unknown[] = [];
     page.on("request", (request) => {
-        if (request.method() === "DELETE") deleted.push(new URL(request.url()).pathname.split("/").at(-1));
+        if (request.url().endsWith("/api/tools/delete_node"))
+            deleted.push((request.postDataJSON() as { node_id: string }).node_id);
     });
     await button(page, "Delete selected").click();
     await button(page, "Delete them").click();

@@ -323,11 +323,18 @@ async fn a_branch_of_an_older_export_lacks_what_was_deleted_since() -> Result<()
     let message = "Farid is leaving the billing team in March. The stocktake is on Friday.";
     let said = json!({"project": "first", "user_message": message, "assistant_response": "Noted."});
     team.leaver.tool("observe_conversation", said).await?;
-    let (_, export) = team.stayer.send("GET /api/graph/export?format=json&project=first", &"").await?;
+    let (_, export) = team
+        .stayer
+        .send("GET /api/graph/export?format=json&project=first", &"")
+        .await?;
     team.lead.delete(&team.leaver.find("first", "Farid is").await?).await?;
     let route = "POST /api/graph/import?strategy=branch&project=second";
     assert_eq!(team.stayer.send(route, &export).await?.0, 200);
-    let copy = team.stayer.get("/api/graph/transcripts?project=second").await?.to_string();
+    let copy = team
+        .stayer
+        .get("/api/graph/transcripts?project=second")
+        .await?
+        .to_string();
     assert!(!copy.contains("Farid") && copy.contains("stocktake"), "{copy}");
     Ok(())
 }

@@ -6,6 +6,7 @@
 // f4dbfe9df4a03482 create_key
 // 8d4febbe764e425e decide_approval
 // 2d208d14826e43c7 dedup_candidates
+// a5d065069a13068d delete_node
 // 66f1414e68b4341f edit_projects
 // 112671c33b1ead4b empty_trash
 // e331d4380cbd7ed8 end_grant
@@ -719,6 +720,22 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/tools/delete_node": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post: operations["delete_node"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/tools/get_node_history": {
         parameters: {
             query?: never;
@@ -1325,6 +1342,17 @@ export interface components {
             person: components["schemas"]["PersonName"];
             recalls: number;
             writes: number;
+        };
+        DeletedNode: {
+            also_deleted?: string[];
+            batch?: number | null;
+            deleted: boolean;
+            deleted_edges: number;
+            id: string;
+            label?: string;
+            receipt?: string;
+            report?: string[];
+            turns_kept: number;
         };
         DepartedSection: {
             page: string;
@@ -4061,6 +4089,43 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Duplicates"] & components["schemas"]["Page"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    delete_node: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    also?: string[] | null;
+                    expected_version?: number | null;
+                    node_id: string;
+                    reason?: "asked_to_forget" | "wrong_or_outdated" | null;
+                    request?: string | null;
+                };
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DeletedNode"];
                 };
             };
             default: {
