@@ -147,9 +147,8 @@ async fn writers_at_the_same_time_share_the_syncs_of_the_log() -> Result<()> {
     let (syncs, commands) = (after.0 - before.0, after.1 - before.1);
     eprintln!("{syncs} syncs for {commands} commands");
     ensure!(commands >= (WRITERS * WRITES_OF_EACH) as f64, "{commands} commands");
-    // How many share one depends on how slow the disk is beside the processor. Without any sharing, each command has its own.
     ensure!(
-        syncs > 0.0 && syncs < commands,
+        syncs > 0.0 && syncs < commands / 2.0,
         "{syncs} syncs for {commands} commands: each write pays for a sync of its own"
     );
     world.stop()

@@ -187,7 +187,11 @@ pub(super) async fn may_have_turns(call: &Call, scope: &Scope) -> Result<bool, C
     let all = call.with_access(crate::call::ReadAccess::WholeTenant);
     all.read_few(move |_, rows| {
         let has_turns = |key: &String| rows.project(key).is_some_and(|project| project.counters.turns > 0);
-        Ok(key.is_empty() || has_turns(&key) || rows.joined_keys(&key).iter().any(has_turns))
+        // A write without a project may follow a prompt in any of them.
+        if key.is_empty() {
+            return Ok(rows.state().counters.turns > 0);
+        }
+        Ok(has_turns(&key) || rows.joined_keys(&key).iter().any(has_turns))
     })
     .await
 }
