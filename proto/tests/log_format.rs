@@ -210,7 +210,11 @@ fn check_golden<T: Debug>(
         to_hex(&golden),
         "{name}: the same value has other bytes now"
     );
-    let now = format!("{value:#?}\n");
+    // No recorded memory has attributes or facts.
+    let now = format!("{value:#?}\n")
+        .lines()
+        .filter(|line| !["attributes: {},", "facts: {},"].contains(&line.trim()))
+        .fold(String::new(), |all, line| all + line + "\n");
     if update {
         fs::write(&path, format!("{}\n{now}", to_hex(&golden))).unwrap();
     } else {

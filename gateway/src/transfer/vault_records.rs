@@ -5,6 +5,7 @@ use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, Principal};
 use waggle_domain::base::kind::{Confidence, Origin};
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::Annotations;
 use waggle_domain::graph::link::{Link, Resolution};
 use waggle_domain::graph::memory::{Alias, Evidence, Memory, Usage};
 use waggle_domain::graph::record::{MemoryRecord, Record};
@@ -67,6 +68,7 @@ pub(super) fn record_of(id: MemoryId, store: &StoreMemory, author: &Principal, n
         author: author.clone(),
     });
     let evidence: Vec<(u32, Evidence)> = (1..).zip(evidence).take(1_000).collect();
+    let annotations = Annotations::from_stored(store.tags.clone());
     Record::Memory(Box::new(MemoryRecord {
         memory: Memory {
             id,
@@ -75,7 +77,9 @@ pub(super) fn record_of(id: MemoryId, store: &StoreMemory, author: &Principal, n
             label: store.label.clone(),
             content: store.content.clone(),
             kind: store.kind,
-            tags: store.tags.clone(),
+            tags: annotations.tags,
+            attributes: annotations.attributes,
+            facts: annotations.facts,
             aliases: store
                 .aliases
                 .iter()

@@ -5,6 +5,7 @@ use waggle_domain::base::kind::{Confidence, Kind, Modality, Origin, Relationship
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::statement::{Fingerprint, Statement};
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::{MemoryAttributes, Provenance};
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::{Evidence, Memory, TurnSpan, Usage};
 use waggle_domain::graph::record::{MemoryRecord, Record};
@@ -34,7 +35,9 @@ pub fn memory(number: u8, content: &str) -> Record {
             label: format!("label {number}"),
             content: content.to_owned(),
             kind: Kind::Decision,
-            tags: vec!["observed".to_owned()],
+            tags: Vec::new(),
+            attributes: MemoryAttributes::default().with(Provenance::Extracted),
+            facts: Default::default(),
             aliases: Vec::new(),
             source_prompt: String::new(),
             metadata: String::new(),

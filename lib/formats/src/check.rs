@@ -4,7 +4,7 @@
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::statement::Statement;
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::attributes::extension;
+use waggle_domain::graph::attributes::{Annotated, extension};
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::{Evidence, Memory, Version};
 use waggle_domain::graph::record::{MemoryRecord, Record, Redirect};
@@ -66,7 +66,7 @@ fn check_memory(record: &MemoryRecord) -> Result<(), Problem> {
     check_scope(&memory.scope)?;
     short("namespace", &memory.namespace)?;
     short("author", &memory.author.0)?;
-    text(&memory.label, &memory.content, &memory.tags)?;
+    text(&memory.label, &memory.content, &memory.stored_tags())?;
     validity(memory.valid_from, memory.valid_to)?;
     bytes("source_prompt", &memory.source_prompt, SOURCE_PROMPT_BYTES_MAX)?;
     check_metadata(&memory.metadata)?;
@@ -111,7 +111,7 @@ fn check_evidence(evidence: &Evidence) -> Result<(), Problem> {
 }
 
 fn check_version(version: &Version) -> Result<(), Problem> {
-    text(&version.label, &version.content, &version.tags)?;
+    text(&version.label, &version.content, &version.stored_tags())?;
     validity(version.valid_from, version.valid_to)?;
     bytes("versions.note", &version.note, NOTE_BYTES_MAX)?;
     short("versions.replaced_by", &version.replaced_by.0)

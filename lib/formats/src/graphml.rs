@@ -6,7 +6,7 @@
 use std::io::{BufWriter, Write};
 
 use sha2::{Digest, Sha256};
-use waggle_domain::graph::attributes::extension;
+use waggle_domain::graph::attributes::Annotated;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::record::Record;
@@ -130,7 +130,7 @@ fn node(memory: &Memory) -> String {
     data(&mut out, "n_content", &memory.content);
     data(&mut out, "n_node_type", memory.kind.word());
     data(&mut out, "n_project", &memory.scope.project);
-    data(&mut out, "n_tags", &extension::visible(&memory.tags).join("\u{1f}"));
+    data(&mut out, "n_tags", &memory.visible_tags().join("\u{1f}"));
     data(&mut out, "n_confidence", memory.confidence.word());
     data(&mut out, "n_valid_from", &memory.valid_from.to_string());
     if let Some(to) = memory.valid_to {

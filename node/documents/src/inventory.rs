@@ -91,7 +91,7 @@ impl Survey {
     }
 
     fn add(&mut self, memory: &Memory, own: u64) {
-        let attributes = memory.attributes();
+        let attributes = &memory.attributes;
         let folder = match (SectionLocation::of(memory), origin_of(memory)) {
             (Some(place), _) if place.source == own => {
                 return self.unindexed.entry(place.page).or_default().push(memory.id);
@@ -170,7 +170,7 @@ impl Inventory {
     fn with_paths(mut self, rows: TenantRows<'_>) -> Self {
         for page in self.pages.values_mut() {
             if let Some(first) = page.sections.first().and_then(|id| rows.memory(*id)) {
-                let attributes = first.attributes();
+                let attributes = &first.attributes;
                 attributes.document().unwrap_or_default().clone_into(&mut page.path);
                 attributes
                     .page_status()
@@ -272,7 +272,7 @@ pub fn sources(rows: TenantRows<'_>, project_key: &str) -> Vec<StoredSource> {
     for own in live.chunk_by(|(a, _), (b, _)| a.source == b.source) {
         if let Some(first) = rows.memory(own[0].0.memory) {
             all.push(StoredSource {
-                name: first.attributes().source().unwrap_or_default().to_owned(),
+                name: first.attributes.source().unwrap_or_default().to_owned(),
                 pages: own.chunk_by(|(a, _), (b, _)| a.page == b.page).count(),
                 sections: own.len(),
             });

@@ -152,7 +152,7 @@ impl StoredSection {
 }
 
 pub(crate) fn is_pinned(memory: &Memory) -> bool {
-    memory.attributes().placement() == Placement::Pinned
+    memory.attributes.placement() == Placement::Pinned
 }
 
 /// Whether somebody has deleted or erased a memory. A clear and an import remove memories too, but set neither flag. An erasure whose

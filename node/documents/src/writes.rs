@@ -11,7 +11,7 @@ use waggle_domain::base::kind::{Confidence, Origin};
 use waggle_domain::base::scope::{Scope, namespace_of};
 use waggle_domain::base::statement::{Fingerprint, Statement};
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::attributes::{MemoryAttributes, facts, tags};
+use waggle_domain::graph::attributes::{Annotated, MemoryAttributes, tags};
 use waggle_domain::graph::memory::{Memory, VectorDraft};
 use waggle_domain::graph::section::{SectionLocation, wording_of};
 
@@ -417,7 +417,7 @@ impl<'w, 'a> Writer<'w, 'a> {
     /// Writes what differs of a section's place and fields, and with `takes_text` of its words.
     fn revise(&mut self, stored: &StoredSection, memory: &Memory, mut section: Section, takes_text: bool) {
         let mut update = update_of(self.import, memory);
-        let mut all = facts::without(&memory.tags);
+        let mut all = memory.stored_tags_without_facts();
         all.retain(|tag| !tags::is_of_document(tag));
         if stored.correction == Some(Correction::Ended) {
             section.place.fields = stored.place.fields;
@@ -441,13 +441,13 @@ impl<'w, 'a> Writer<'w, 'a> {
         all.dedup();
 
         let is_reworded = takes_text && (&memory.label, &memory.content) != (&section.label, &section.content);
-        let joins_source = self.import.source.is_named() && memory.attributes().source().is_none();
+        let joins_source = self.import.source.is_named() && memory.attributes.source().is_none();
         if stored.trashed_in.is_some() {
             self.next.returned.push(stored.id);
             self.report.returned += 1;
         }
         self.note_digests(stored.id, &section, stored.row.as_ref());
-        if !is_reworded && all == facts::without(&memory.tags) {
+        if !is_reworded && all == memory.stored_tags_without_facts() {
             return;
         }
         update.tags = Some(all);

@@ -197,7 +197,7 @@ impl World {
         for memory in self.shard.current() {
             let paragraphs = paragraphs_of(&memory);
             let file = self.imported.iter().position(|file| file.has_in_a_row(&paragraphs));
-            let is_pinned = memory.attributes().placement() == Placement::Pinned;
+            let is_pinned = memory.attributes.placement() == Placement::Pinned;
             plain.extend(file.filter(|_| !is_pinned).map(|file| (memory, paragraphs, file)));
         }
         if plain.is_empty() {
@@ -248,13 +248,13 @@ impl World {
         let current = self.shard.current();
         let mut sections = 0;
         for file in self.files.iter().filter(|file| file.is_present) {
-            let is_own = |memory: &&Memory| memory.attributes().document() == Some(&file.path);
+            let is_own = |memory: &&Memory| memory.attributes.document() == Some(&file.path);
             let own = Vec::from_iter(current.iter().filter(is_own));
             sections += own.len();
             let found = Vec::from_iter(own.into_iter().flat_map(paragraphs_of));
             assert_eq!(found, self.expected(file), "{}", file.path);
         }
-        let documents = current.iter().filter(|memory| memory.attributes().is_document());
+        let documents = current.iter().filter(|memory| memory.attributes.is_document());
         assert_eq!(documents.count(), sections, "a missing file has sections");
 
         for made in self.holding.iter().filter(|made| self.files[made.file].is_present) {
@@ -262,7 +262,7 @@ impl World {
                 Correction::Replace => drop(self.shard.with(&made.text)),
                 Correction::Pin => {
                     let section = self.shard.with(&made.paragraphs[0]);
-                    assert_eq!(section.attributes().placement(), Placement::Pinned);
+                    assert_eq!(section.attributes.placement(), Placement::Pinned);
                 }
                 _ => {}
             }

@@ -42,7 +42,7 @@ fn the_new_text_takes_over_the_pin_of_a_section_or_of_its_replacement() {
         }
         shard.pin(&shard.with("days"));
         shard.import(&[("a.md", NEW)]);
-        assert_eq!(shard.with("28").attributes().placement(), Placement::Pinned);
+        assert_eq!(shard.with("28").attributes.placement(), Placement::Pinned);
         assert_eq!(shard.texts().len(), 2);
     }
 }
@@ -79,7 +79,7 @@ fn a_source_takes_over_the_pages_of_its_folder_with_their_ids_and_corrections() 
     shard.import(&[("a.md", OLD)]);
     assert_eq!(shard.texts(), [PETS]);
     assert_eq!(shard.with("Dogs").id, pets.id);
-    assert_eq!(shard.with("Dogs").attributes().source(), Some("wiki"));
+    assert_eq!(shard.with("Dogs").attributes.source(), Some("wiki"));
 }
 
 #[test]

@@ -165,7 +165,7 @@ fn every_section_has_its_pages_status() {
     ] {
         let mut shard = Shard::new("wiki");
         shard.import(&[("a.md", text)]);
-        assert_eq!(shard.with("Redis").attributes().page_status(), Some(expected));
+        assert_eq!(shard.with("Redis").attributes.page_status(), Some(expected));
     }
 }
 

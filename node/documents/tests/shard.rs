@@ -14,7 +14,7 @@ use waggle_domain::base::scope::{Scope, namespace_of};
 use waggle_domain::base::statement::Statement;
 use waggle_domain::base::time::{Millis, Stamp};
 use waggle_domain::governance::erasure::{Erasure, Step, Target};
-use waggle_domain::graph::attributes::{facts, tags};
+use waggle_domain::graph::attributes::{Annotated, tags};
 use waggle_domain::graph::memory::{Memory, State, VectorDraft};
 use waggle_domain::graph::section::SectionLocation;
 use waggle_domain::query::erasure::expiry;
@@ -245,7 +245,7 @@ impl Shard {
         let mut all = Vec::from_iter(listed.into_iter().filter_map(|(_, id)| rows.memory(id)));
         all.retain(|memory| memory.state_at(self.now()) != State::Closed);
         all.sort_by_key(|memory| {
-            let path = memory.attributes().document().map(str::to_owned);
+            let path = memory.attributes.document().map(str::to_owned);
             (path, SectionLocation::of(memory).map(|place| place.position))
         });
         all
@@ -306,7 +306,7 @@ impl Shard {
     }
 
     pub(super) fn pin(&mut self, memory: &Memory) {
-        let mut all = facts::without(&memory.tags);
+        let mut all = memory.stored_tags_without_facts();
         all.push(tags::PINNED.to_owned());
         self.update(memory, |update| update.tags = Some(all));
     }

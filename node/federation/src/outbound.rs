@@ -250,7 +250,7 @@ mod tests {
 
     #[test]
     fn only_the_mac_for_format_7_changes_with_an_attribute() {
-        let revision = |tags| Revision {
+        let revision = |attributes| Revision {
             id: RevisionId {
                 stamp: Default::default(),
                 site: "a".to_owned(),
@@ -258,15 +258,17 @@ mod tests {
             value: Value::Attributes(Attributes {
                 kind: Kind::Fact,
                 confidence: Confidence::Explicit,
-                tags,
+                tags: Vec::new(),
+                attributes,
+                facts: Default::default(),
                 aliases: Vec::new(),
                 agent_id: String::new(),
                 session_id: String::new(),
             }),
             mac: None,
         };
-        let bare = revision(Vec::new());
-        let teams = revision(MemoryAttributes::default().for_team().to_tags());
+        let bare = revision(MemoryAttributes::default());
+        let teams = revision(MemoryAttributes::default().for_team());
         let sites = Sites::default();
         let signer = Signer::new(&sites, &"acme".parse().unwrap());
         let key = RecordKey::Attributes(MemoryId::from_bytes([1; 16]));

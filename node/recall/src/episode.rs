@@ -77,13 +77,12 @@ pub fn title_of(rows: TenantRows<'_>, project_key: &str, session: &str) -> Optio
 }
 
 /// Whether an extracted sentence is a user's rule, decision or preference that makes sense alone and outlasts its task.
-pub(crate) fn is_plainly_stated(kind: Kind, tags: &[String], content: &str, rating: Rating) -> bool {
-    may_be_rule(kind, tags, content) && rating.durable >= STATED_DURABILITY
+pub(crate) fn is_plainly_stated(kind: Kind, attributes: &MemoryAttributes, content: &str, rating: Rating) -> bool {
+    may_be_rule(kind, attributes, content) && rating.durable >= STATED_DURABILITY
 }
 
 /// Whether an extracted sentence is worded as a user's rule, decision or preference. Only a model or a person can tell if it lasts.
-pub fn may_be_rule(kind: Kind, tags: &[String], content: &str) -> bool {
-    let attributes = MemoryAttributes::from_tags(tags);
+pub fn may_be_rule(kind: Kind, attributes: &MemoryAttributes, content: &str) -> bool {
     attributes.has(Provenance::User)
         && (attributes.is_binding(kind) || kind == Kind::Decision)
         && is_explicit(content)

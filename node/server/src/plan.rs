@@ -77,7 +77,7 @@ pub(crate) fn given(given: Given, author: &str, now: Millis, vector: VectorDraft
         author,
         observed_at: now,
     };
-    let statement = statement_of(&input, &given.tags);
+    let statement = statement_of(&input, &MemoryAttributes::from_tags(&given.tags));
     NewMemory {
         id: new_memory_id(),
         evidence: NewEvidence {
@@ -104,9 +104,9 @@ pub(crate) fn given(given: Given, author: &str, now: Millis, vector: VectorDraft
     }
 }
 
-pub(crate) fn statement_of(input: &StatementInput<'_>, tags: &[String]) -> Statement {
+pub(crate) fn statement_of(input: &StatementInput<'_>, attributes: &MemoryAttributes) -> Statement {
     let statement = waggle_language::read::read_statement(input);
-    if MemoryAttributes::from_tags(tags).is_document() {
+    if attributes.is_document() {
         waggle_documents::as_section(statement)
     } else {
         statement

@@ -8,6 +8,7 @@ use waggle_domain::federation::{
     RevisionId, Shipped, Validity, Value,
 };
 use waggle_domain::governance::policy::Pattern;
+use waggle_domain::graph::attributes::Annotations;
 use waggle_domain::state::federation_rows::{FederationRow, FeedState};
 
 use super::field::persisted;
@@ -39,7 +40,7 @@ impl Persisted for Value {
             Self::Turn(turn) => Case::Turn(turn.to_message()),
             Self::Memory(memory) => Case::Memory(memory.to_message()),
             Self::Attributes(value) => {
-                let (tags, attributes) = super::memory::split_tags(&value.tags);
+                let (tags, attributes) = super::memory::split_tags(value);
                 Case::Attributes(revision::Attributes {
                     kind: value.kind.number().into(),
                     confidence: value.confidence.number().into(),
@@ -76,14 +77,20 @@ impl Persisted for Value {
         Ok(match m {
             Case::Turn(m) => Self::Turn(Box::new(Persisted::from_message(m)?)),
             Case::Memory(m) => Self::Memory(Box::new(Persisted::from_message(m)?)),
-            Case::Attributes(m) => Self::Attributes(Attributes {
-                kind: word("attributes.kind", m.kind, Kind::from_number)?,
-                confidence: word("attributes.confidence", m.confidence, Confidence::from_number)?,
-                tags: super::memory::join_tags("attributes.tags", m.tags, m.attributes)?,
-                aliases: from_messages("attributes.aliases", m.aliases)?,
-                agent_id: m.agent_id,
-                session_id: m.session_id,
-            }),
+            Case::Attributes(m) => {
+                let annotations =
+                    Annotations::from_stored(super::memory::join_tags("attributes.tags", m.tags, m.attributes)?);
+                Self::Attributes(Attributes {
+                    kind: word("attributes.kind", m.kind, Kind::from_number)?,
+                    confidence: word("attributes.confidence", m.confidence, Confidence::from_number)?,
+                    tags: annotations.tags,
+                    attributes: annotations.attributes,
+                    facts: annotations.facts,
+                    aliases: from_messages("attributes.aliases", m.aliases)?,
+                    agent_id: m.agent_id,
+                    session_id: m.session_id,
+                })
+            }
             Case::Validity(m) => Self::Validity(Validity {
                 from: Millis(m.from),
                 from_stated: m.from_stated,

@@ -3,7 +3,7 @@
 use waggle_domain::base::id::{MemoryId, Principal};
 use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::attributes::extension;
+use waggle_domain::graph::attributes::{Annotated, Annotations, extension};
 use waggle_domain::graph::memory::{
     Alias, ChangeReason, Erased, Evidence, Memory, Tombstone, TurnSpan, Usage, Version,
 };
@@ -15,8 +15,8 @@ use super::malformed::{Malformed, id, texts, word};
 use super::message::{Persisted, from_messages, needed, to_messages};
 
 /// A memory's tags as every release reads them, and the extension beside them.
-pub(super) fn split_tags(stored: &[String]) -> (Vec<String>, Vec<pb::Attribute>) {
-    let (tags, extension) = extension::split(stored);
+pub(super) fn split_tags(annotated: &dyn Annotated) -> (Vec<String>, Vec<pb::Attribute>) {
+    let (tags, extension) = extension::split(&annotated.stored_tags());
     let attributes = extension.into_iter().map(|(key, value)| pb::Attribute { key, value });
     (tags, attributes.collect())
 }
@@ -42,7 +42,7 @@ impl Persisted for Memory {
     type Message = pb::Memory;
 
     fn to_message(&self) -> pb::Memory {
-        let (tags, attributes) = split_tags(&self.tags);
+        let (tags, attributes) = split_tags(self);
         pb::Memory {
             id: self.id.bytes().to_vec(),
             namespace: self.namespace.clone(),
@@ -75,6 +75,7 @@ impl Persisted for Memory {
     }
 
     fn from_message(m: pb::Memory) -> Result<Self, Malformed> {
+        let annotations = Annotations::from_stored(join_tags("memory.tags", m.tags, m.attributes)?);
         Ok(Self {
             id: id("memory.id", &m.id, MemoryId::from_bytes)?,
             namespace: m.namespace,
@@ -82,7 +83,9 @@ impl Persisted for Memory {
             label: m.label,
             content: m.content,
             kind: word("memory.kind", m.kind, Kind::from_number)?,
-            tags: join_tags("memory.tags", m.tags, m.attributes)?,
+            tags: annotations.tags,
+            attributes: annotations.attributes,
+            facts: annotations.facts,
             aliases: from_messages("memory.aliases", m.aliases)?,
             source_prompt: m.source_prompt,
             metadata: m.metadata,
@@ -112,7 +115,7 @@ impl Persisted for Version {
     type Message = pb::Version;
 
     fn to_message(&self) -> pb::Version {
-        let (tags, attributes) = split_tags(&self.tags);
+        let (tags, attributes) = split_tags(self);
         pb::Version {
             version: self.version,
             recorded_at: self.recorded_at.0,
@@ -132,6 +135,7 @@ impl Persisted for Version {
     }
 
     fn from_message(m: pb::Version) -> Result<Self, Malformed> {
+        let annotations = Annotations::from_stored(join_tags("version.tags", m.tags, m.attributes)?);
         Ok(Self {
             version: m.version,
             recorded_at: Millis(m.recorded_at),
@@ -141,7 +145,9 @@ impl Persisted for Version {
             label: m.label,
             content: m.content,
             kind: word("version.kind", m.kind, Kind::from_number)?,
-            tags: join_tags("version.tags", m.tags, m.attributes)?,
+            tags: annotations.tags,
+            attributes: annotations.attributes,
+            facts: annotations.facts,
             valid_from: Millis(m.valid_from),
             valid_to: m.valid_to.map(Millis),
             superseded_by: superseded_by(m.superseded_by)?,

@@ -10,7 +10,7 @@ use waggle_domain::cluster::meta::{
 };
 use waggle_domain::cluster::placement::moves::{Measured, Move, MoveState};
 use waggle_domain::cluster::unit::{MoveId, Unit};
-use waggle_domain::graph::attributes::{extension, facts};
+use waggle_domain::graph::attributes::{Annotated, extension};
 use waggle_domain::graph::memory::{Evidence, Memory};
 
 use super::generated as wire;
@@ -92,11 +92,10 @@ pub fn scope_of(scope: Option<wire::Scope>) -> Result<Scope, BadField> {
 /// A memory as it travels, with the evidence that the caller wants to show. `at` decides its state. Conflicts and the
 /// vector's presence and the days of use are the caller's to fill in.
 pub fn memory(memory: &Memory, evidence: &[Evidence], at: Millis) -> wire::Memory {
-    let (tags, attributes) = extension::split(&memory.tags);
     // The node answers from the facts, in other fields.
+    let (tags, attributes) = extension::split(&memory.stored_tags_without_facts());
     let attributes = attributes
         .into_iter()
-        .filter(|(key, _)| !facts::is_fact(&extension::entry(key, "")))
         .map(|(key, value)| wire::Attribute { key, value });
     wire::Memory {
         attributes: attributes.collect(),

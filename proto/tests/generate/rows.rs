@@ -167,6 +167,8 @@ impl Draw {
             content: self.text(),
             kind: self.pick(Kind::ALL),
             tags: self.list(Self::text),
+            attributes: Default::default(),
+            facts: Default::default(),
             aliases: self.list(|draw| Alias {
                 text: draw.text(),
                 author: draw.principal(),
@@ -205,6 +207,8 @@ impl Draw {
             content: self.text(),
             kind: self.pick(Kind::ALL),
             tags: self.list(Self::text),
+            attributes: Default::default(),
+            facts: Default::default(),
             valid_from: self.time(),
             valid_to: self.maybe(Self::time),
             superseded_by: self.maybe(Self::memory_id),

@@ -163,6 +163,30 @@ async fn redaction_and_erasure_reach_the_texts_of_attributes() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_word_that_only_a_folder_a_branch_or_a_stored_sentence_has_is_redacted_and_erased() -> Result<()> {
+    let team = Team::start().await?;
+    team.policy("[redaction]\nmask = ['credentials']\n").await?;
+    let token = format!("ghp_{}", "Zq3".repeat(12));
+    let places = [("folder", "quokka"), ("branch", "zebrafish"), ("line_sentence", "axolotl")];
+    for (number, (key, word)) in places.into_iter().enumerate() {
+        let note = format!(
+            "---\nnode_id: 018f3c5a-0000-7000-8000-0000000000b{number}\nproject: p\nnode_type: concept\nversion: 1\n\
+             attributes: [{key}={word} {token}]\n---\n\n# Kiln {number}\n\n## Content\n\nKiln {number} is warm\n"
+        );
+        let vault = json!({"kiln.md": note}).to_string();
+        team.lead.tool("import_markdown_vault", json!({"content": vault})).await?;
+    }
+    for (key, word) in places {
+        let before = team.lead.export().await?;
+        assert!(before.contains(word) && !before.contains(&token), "{key}: {before}");
+        team.erase("--stdin", word).await?;
+        let after = team.lead.export().await?;
+        assert!(!after.contains(word), "{key}: {after}");
+    }
+    team.dev.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_rule_for_all_repositories_reaches_no_end_user() -> Result<()> {
     let team = Team::start().await?;
     team.lead.store(".all", "rule", RULE).await?;

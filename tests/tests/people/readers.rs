@@ -3,7 +3,7 @@
 use anyhow::Result;
 use anyhow::{Context as _, bail};
 use serde_json::{Value, json};
-use waggle_domain::graph::attributes::extension;
+use waggle_domain::graph::attributes::Annotated;
 use waggle_domain::state::tables::{Key, Row, TenantKey};
 use waggle_tests::offline::Offline;
 use waggle_tests::server::Dev;
@@ -85,7 +85,7 @@ async fn an_administrator_keeps_an_earlier_note_from_end_users() -> Result<()> {
         let Some(Row::Memory(mut memory)) = tables.get(&key) else {
             bail!("the note is not stored");
         };
-        memory.tags = extension::visible(&memory.tags);
+        memory.set_stored_tags(memory.visible_tags());
         tables.put(key, Row::Memory(memory));
         Ok(())
     })?;

@@ -8,6 +8,7 @@ use super::removal;
 use super::transaction::Transaction;
 use crate::base::id::{Item, MemoryId, TurnId};
 use crate::base::kind::Relationship;
+use crate::graph::attributes::Annotated;
 use crate::graph::change::ChangeKind;
 use crate::graph::link::Link;
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory};
@@ -176,7 +177,7 @@ fn take_in(tx: &Transaction<'_>, canonical: &mut Memory, memory: &Memory) -> u32
             added += 1;
         }
     }
-    canonical.tags = super::duplicates::merged(tx.format, &canonical.tags, &memory.tags);
+    super::duplicates::merge_annotations(tx.format, canonical, &memory.stored_tags());
     super::lines::absorbed(tx, canonical, memory);
     canonical.confidence = canonical.confidence.min(memory.confidence);
     canonical.valid_from = canonical.valid_from.min(memory.valid_from);

@@ -132,7 +132,7 @@ fn closes(tx: &Transaction<'_>, memory: &Memory, other: &Memory) -> bool {
         return false;
     }
     // What the assistant said never closes anything.
-    let by_the_user = !memory.attributes().has(Provenance::Assistant);
+    let by_the_user = !memory.attributes.has(Provenance::Assistant);
     let partial = tx.format >= FormatVersion::SECOND && ends_only_part(&other.statement, &memory.statement);
 
     by_the_user && !partial && memory.statement.modality == Modality::Asserted && !is_earlier(tx, memory, other)

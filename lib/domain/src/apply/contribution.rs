@@ -8,7 +8,7 @@ use crate::base::kind::{Confidence, Origin};
 use crate::base::removal_flag::RemovalFlag;
 use crate::federation::{RecordKey, Revision, Value, site_of};
 use crate::governance::erasure::Contribution;
-use crate::graph::attributes::facts;
+use crate::graph::attributes::{Annotated, facts};
 use crate::graph::change::ChangeKind;
 use crate::graph::link::Link;
 use crate::graph::memory::{ChangeReason, Evidence, Memory, VectorDraft, Version};
@@ -109,13 +109,14 @@ fn has_lost_text(sources: &Sources, remainder: &Remainder) -> bool {
     let (old, new) = (&sources.memory, &remainder.memory);
     let is_same = new == old || (sources.has_facts && facts::are_only_difference(old, new));
     let mut versions = remainder.versions.iter().zip(&sources.versions);
-    !is_same || versions.any(|(a, b)| (&a.label, &a.content, &a.tags) != (&b.label, &b.content, &b.tags))
+    !is_same
+        || versions.any(|(a, b)| (&a.label, &a.content, a.annotations()) != (&b.label, &b.content, b.annotations()))
 }
 
 /// Whether the memory needs a new statement and vector. A statement can depend on its author, as "I" does. A section's never does, and
 /// erasing its importer would otherwise embed a whole handbook again.
 fn is_reworded(tx: &Transaction<'_>, old: &Memory, new: &Memory) -> bool {
-    let is_section = tx.format >= FormatVersion::EIGHTH && new.attributes().source().is_some();
+    let is_section = tx.format >= FormatVersion::EIGHTH && new.attributes.source().is_some();
     (&new.label, &new.content) != (&old.label, &old.content) || (new.author != old.author && !is_section)
 }
 

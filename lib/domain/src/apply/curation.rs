@@ -11,6 +11,7 @@ use crate::base::id::{LinkId, MemoryId};
 use crate::base::kind::{Confidence, Relationship};
 use crate::base::scope::name_key;
 use crate::base::time::Millis;
+use crate::graph::attributes::{Attribute, Provenance};
 use crate::graph::link::{Link, Resolution};
 use crate::graph::memory::{ChangeReason, Memory};
 use crate::graph::transcript::Turn;
@@ -258,7 +259,7 @@ fn undo(tx: &mut Transaction<'_>, id: MemoryId) -> Option<()> {
     if goes {
         removal::delete_memory(tx, &memory);
     } else if is_curated(&memory) {
-        restored.tags.retain(|tag| tag != TAG);
+        restored.attributes.remove(&Attribute::Origin(Provenance::Curated));
         tx.change_memory(&memory, restored, ChangeReason::Update);
     } else {
         restored.valid_to = tx.rows().before_retirement(&memory)?.valid_to;

@@ -6,7 +6,7 @@ use crate::base::format::FormatVersion;
 use crate::base::id::MemoryId;
 use crate::base::kind::Kind;
 use crate::base::time::Millis;
-use crate::graph::attributes::{extension, facts, tags};
+use crate::graph::attributes::{Annotated, extension, facts, tags};
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Version};
 use crate::graph::metadata::CallerMetadata;
 use crate::graph::speaker;
@@ -81,7 +81,7 @@ fn kinds_states_and_times_agree(tx: &Transaction<'_>, there: &Memory, new: &NewM
 /// Whether one memory can have the expiry, the metadata and the speaker of both.
 fn loses_nothing(there: &Memory, new: &NewMemory) -> bool {
     there.valid_to == new.valid_to
-        && CallerMetadata::read(&new.metadata, &new.tags).survives_merge(&there.metadata)
+        && CallerMetadata::read(&new.metadata, &new.attributes()).survives_merge(&there.metadata)
         && speaker::of(&there.content) == speaker::of(&new.content)
 }
 
@@ -104,7 +104,7 @@ pub(super) fn merge(tx: &mut Transaction<'_>, found: Duplicate, new: &NewMemory,
             exact: Some(new.statement.reading()),
         });
     }
-    memory.tags = merged(tx.format, &memory.tags, &new.tags);
+    merge_annotations(tx.format, &mut memory, &new.tags);
     if memory.kind == Kind::Note && matches!(new.kind, Kind::Decision | Kind::Fact | Kind::Preference) {
         memory.kind = new.kind;
     }
@@ -163,10 +163,15 @@ pub(super) fn undo(tx: &mut Transaction<'_>, id: MemoryId, numbers: &[u32]) {
     if merges.iter().any(|merge| merge.note == Version::ADDED_METADATA) {
         memory.metadata.clear();
     }
-    memory.tags.retain(|tag| !added.contains(tag));
+    let take_back = |from: &mut dyn Annotated| {
+        let mut stored = from.stored_tags();
+        stored.retain(|one| !added.contains(one));
+        from.set_stored_tags(stored);
+    };
+    take_back(&mut memory);
     tx.rewrite_memory(memory);
     for mut version in versions.into_iter().filter(|version| version.version >= first) {
-        version.tags.retain(|tag| !added.contains(tag));
+        take_back(&mut version);
         if numbers.contains(&version.version) {
             version.note.clear();
         }
@@ -193,7 +198,7 @@ fn unite_validity(memory: &mut Memory, new: &NewMemory) {
     }
 }
 
-/// Sorted union, bounded. From format 6, nothing of `there` is cut, and attributes count only towards the limit of a record.
+/// The sorted union of two stored lists, bounded. From format 6, nothing of `there` is cut, and attributes count only towards the limit of a record.
 pub(super) fn united(format: FormatVersion, there: &[String], new: &[String]) -> Vec<String> {
     let mut all: Vec<String> = there.to_vec();
     let new = new.iter().filter(|tag| !there.contains(tag)).cloned();
@@ -212,8 +217,9 @@ pub(super) fn united(format: FormatVersion, there: &[String], new: &[String]) ->
     all
 }
 
-/// The tags of two memories that become one.
-pub(super) fn merged(format: FormatVersion, there: &[String], new: &[String]) -> Vec<String> {
+/// Gives a memory the tags and attributes of another that becomes one with it. `new` is the other's stored list.
+pub(super) fn merge_annotations(format: FormatVersion, memory: &mut Memory, new: &[String]) {
+    let there = &memory.stored_tags();
     let mut all = if format >= FormatVersion::SEVENTH {
         // The survivor keeps its own facts, and they take no tag's place.
         let mut all = united(format, &facts::without(there), &facts::without(new));
@@ -228,5 +234,5 @@ pub(super) fn merged(format: FormatVersion, there: &[String], new: &[String]) ->
         // A memory stands at one place of one page.
         all.retain(|tag| !tags::is_of_place(tag) || there.contains(tag));
     }
-    all
+    memory.set_stored_tags(all);
 }

@@ -139,7 +139,7 @@ fn after_change(tx: &Transaction<'_>, old: &Memory, new: &Memory, given: &[Strin
     if new.text_version > 1 {
         facts.sentence = None;
     }
-    if given.owner.is_some() || facts.owner.is_some() || old.attributes().has(Provenance::Imported) {
+    if given.owner.is_some() || facts.owner.is_some() || old.attributes.has(Provenance::Imported) {
         facts.owner = given.owner.or(Some(Owner::Nobody));
     }
     if is_pinned(old) != is_pinned(new) {
@@ -155,5 +155,5 @@ fn restate(tx: &Transaction<'_>, old: &Memory, facts: &mut LineFacts, at: Millis
 }
 
 fn is_pinned(memory: &Memory) -> bool {
-    memory.attributes().placement() == Placement::Pinned
+    memory.attributes.placement() == Placement::Pinned
 }

@@ -7,6 +7,7 @@ use super::removal;
 use super::text::prefix;
 use super::transaction::{Transaction, is_open};
 use crate::base::id::TurnId;
+use crate::graph::attributes::{Annotated, Attribute};
 use crate::graph::memory::{ChangeReason, Evidence, Memory, TurnSpan};
 use crate::graph::removal::RemovalKey;
 use crate::graph::transcript::Turn;
@@ -45,9 +46,10 @@ pub(super) fn apply_notes(tx: &mut Transaction<'_>, command: &CurateNotes) -> Re
                 removal::retire_note(tx, note);
             }
             NoteChange::Demote => {
-                let tags = united(tx.format, &note.tags, &[DEMOTED.to_owned()]);
-                if tags != note.tags {
-                    tx.change_memory(&note, Memory { tags, ..note.clone() }, ChangeReason::Update);
+                let mut demoted = note.clone();
+                demoted.set_stored_tags(united(tx.format, &note.stored_tags(), &[DEMOTED.to_owned()]));
+                if demoted != note {
+                    tx.change_memory(&note, demoted, ChangeReason::Update);
                 }
             }
         }
@@ -82,7 +84,7 @@ fn confirm(tx: &mut Transaction<'_>, command: &Curate, note: &Memory, new: &NewE
         author: turn.author.clone(),
     };
     let mut confirmed = note.clone();
-    confirmed.tags.retain(|tag| tag != DEMOTED);
+    confirmed.attributes.remove(&Attribute::Demoted);
     super::lines::repeated(tx, note, &mut confirmed, &[], &evidence);
     tx.add_evidence(&mut confirmed, evidence);
     tx.change_memory(note, confirmed, ChangeReason::Update);

@@ -6,6 +6,7 @@ use super::{conflicts, duplicates};
 use crate::base::id::{Item, LinkId, MemoryId, PairId};
 use crate::base::scope::name_key;
 use crate::base::time::Millis;
+use crate::graph::attributes::Annotations;
 use crate::graph::link::Link;
 use crate::graph::memory::{Evidence, Memory, TurnSpan};
 use crate::graph::transcript::{Agent, Session, Turn};
@@ -267,6 +268,7 @@ pub(super) fn insert(
     evidence: Evidence,
 ) -> StoredMemory {
     let namespace = tx.project_mut(project_key).namespace.clone();
+    let annotations = Annotations::from_stored(duplicates::united(tx.format, &[], &new.tags));
     let mut memory = Memory {
         id: new.id,
         namespace,
@@ -274,7 +276,9 @@ pub(super) fn insert(
         label: new.label.clone(),
         content: new.content.clone(),
         kind: new.kind,
-        tags: duplicates::united(tx.format, &[], &new.tags),
+        tags: annotations.tags,
+        attributes: annotations.attributes,
+        facts: annotations.facts,
         aliases: Vec::new(),
         source_prompt: new.source_prompt.clone(),
         metadata: new.metadata.clone(),

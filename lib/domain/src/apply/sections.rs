@@ -9,7 +9,7 @@ use crate::base::id::{Item, MemoryId, Principal};
 use crate::base::kind::Relationship;
 use crate::base::removal_flag::RemovalFlag;
 use crate::graph::attributes::facts::{self, LineFacts};
-use crate::graph::attributes::{Audience, MemoryAttributes};
+use crate::graph::attributes::{Annotated, Audience, MemoryAttributes};
 use crate::graph::memory::{ChangeReason, Evidence, Memory};
 use crate::graph::removal::RemovalKey;
 use crate::graph::section::{KEEPER, project_digest};
@@ -38,7 +38,7 @@ pub(super) fn apply(tx: &mut Transaction<'_>, command: &ChangeSections) -> Resul
     }
     for new in &command.remember.memories {
         let evidence = Evidence {
-            author: voucher(tx, &new.tags, &project),
+            author: voucher(tx, &new.attributes(), &project),
             ..remember::evidence_of(tx, &command.remember, new, &[])
         };
         remember::insert(tx, &command.remember, new, &project, evidence);
@@ -52,7 +52,7 @@ pub(super) fn apply(tx: &mut Transaction<'_>, command: &ChangeSections) -> Resul
         if tx
             .rows()
             .memory(ending.section)
-            .is_some_and(|new| is_projects(&new.tags, &project))
+            .is_some_and(|new| is_projects(&new.attributes, &project))
         {
             tx.principal = &KEEPER_PRINCIPAL;
         }
@@ -109,14 +109,13 @@ fn check(tx: &Transaction<'_>, command: &ChangeSections, project: &str) -> Resul
 }
 
 /// A named source belongs to its project, unless that is one person's.
-fn is_projects(tags: &[String], project: &str) -> bool {
-    let attributes = MemoryAttributes::from_tags(tags);
+fn is_projects(attributes: &MemoryAttributes, project: &str) -> bool {
     attributes.source().is_some() && matches!(attributes.audience(project), Audience::Repository | Audience::Team)
 }
 
 /// Who gives the evidence for a file's text.
-fn voucher(tx: &Transaction<'_>, tags: &[String], project: &str) -> Principal {
-    if is_projects(tags, project) {
+fn voucher(tx: &Transaction<'_>, attributes: &MemoryAttributes, project: &str) -> Principal {
+    if is_projects(attributes, project) {
         KEEPER_PRINCIPAL.clone()
     } else {
         tx.principal.clone()
@@ -132,7 +131,7 @@ fn revise(tx: &mut Transaction<'_>, Revision { update, evidence }: &Revision) {
     let mut line = LineFacts::of(&old);
     line.owner = None;
     if let Some(tags) = &update.tags {
-        new.tags = facts::without(tags);
+        new.set_stored_tags(facts::without(tags));
     }
     if let (Some(label), Some(content), Some(statement)) = (&update.label, &update.content, &update.statement) {
         new.label.clone_from(label);
@@ -161,7 +160,7 @@ fn revise(tx: &mut Transaction<'_>, Revision { update, evidence }: &Revision) {
             scope: old.scope.clone(),
             text: prefix(text, Evidence::TEXT_BYTES_MAX).to_owned(),
             observed_at: tx.now,
-            author: voucher(tx, &new.tags, &old.scope.project_key()),
+            author: voucher(tx, &new.attributes, &old.scope.project_key()),
         };
         tx.add_evidence(&mut new, evidence);
     }
@@ -210,7 +209,7 @@ fn end_correction(tx: &mut Transaction<'_>, ending: &Ending) {
 
 /// Somebody at another site has deleted this memory. If it is a section, no import here may bring it back.
 pub(super) fn note_peers_deletion(tx: &mut Transaction<'_>, memory: &Memory) {
-    if memory.attributes().is_document() {
+    if memory.attributes.is_document() {
         tx.set_flag(RemovalFlag::Deleted(memory.id));
     }
 }

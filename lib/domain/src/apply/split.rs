@@ -81,7 +81,9 @@ fn restored(tx: &Transaction<'_>, command: &SplitAlias, old: &Memory, alias: Ali
             .filter(|_| tx.format >= FormatVersion::FOURTH)
             .unwrap_or(alias.author),
         // The facts are those of the other wording.
-        tags: tx.version_of(old, ChangeReason::Update).tags,
+        facts: tx.version_of(old, ChangeReason::Update).facts,
+        tags: old.tags.clone(),
+        attributes: old.attributes.clone(),
         aliases: Vec::new(),
         source_prompt: String::new(),
         metadata: String::new(),

@@ -15,7 +15,8 @@ use crate::base::id::{Item, MemoryId, Principal, TenantId};
 use crate::base::scope::{Scope, name_key};
 use crate::base::time::Millis;
 use crate::federation::RecordKey;
-use crate::graph::attributes::facts;
+use crate::graph::attributes::Annotated;
+use crate::graph::attributes::facts::Facts;
 use crate::graph::change::ChangeKind;
 use crate::graph::link::Link;
 use crate::graph::memory::{ChangeReason, Evidence, Memory, State, Usage, Vector, VectorDraft, Version};
@@ -209,11 +210,12 @@ impl<'a> Transaction<'a> {
             label: old.label.clone(),
             content: old.content.clone(),
             kind: old.kind,
-            // Facts describe the present line, so a sentence that is removed stays in no version.
-            tags: if self.stores_facts() {
-                facts::without(&old.tags)
+            tags: old.tags.clone(),
+            attributes: old.attributes.clone(), // Facts describe the present line, so a sentence that is removed stays in no version.
+            facts: if self.stores_facts() {
+                Facts::default()
             } else {
-                old.tags.clone()
+                old.facts.clone()
             },
             valid_from: old.valid_from,
             valid_to: old.valid_to,
@@ -236,7 +238,7 @@ impl<'a> Transaction<'a> {
         });
         dependents::before_replace(self, old, &new);
         self.reindex(old, &new, &project_key);
-        if old.tags != new.tags {
+        if old.annotations() != new.annotations() {
             section_rows::reindex(self, old, &new);
         }
         self.note_memory(kind, &new, None);

@@ -8,8 +8,8 @@ use crate::base::id::Item;
 use crate::base::kind::Confidence;
 use crate::base::removal_flag::RemovalFlag;
 use crate::base::time::Millis;
-use crate::graph::attributes::facts;
 use crate::graph::attributes::tags::{rebase, survives_update};
+use crate::graph::attributes::{Annotated, facts};
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Version};
 use crate::query::line::inferred;
 use crate::query::ownership::Act;
@@ -37,17 +37,14 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
     change_text(tx, &mut new, &old, command);
     let given = command.tags.as_deref().unwrap_or_default();
     if let Some(tags) = new_tags(tx, command) {
-        let kept: Vec<String> = old
-            .tags
-            .iter()
-            .filter(|tag| survives_update(tag, tx.format))
-            .cloned()
-            .collect();
+        let present = old.stored_tags();
+        let mut kept = present.clone();
+        kept.retain(|tag| survives_update(tag, tx.format));
         // From format 6 the leader bounds the list.
-        new.tags = if tx.format >= FormatVersion::SIXTH {
+        let stored = if tx.format >= FormatVersion::SIXTH {
             let mut all = [kept.as_slice(), tags].concat();
             if let Some(Row::Version(read)) = tx.rows().get(TenantKey::Version(old.id, command.based_on_version)) {
-                rebase(&mut all, &read.tags, &old.tags);
+                rebase(&mut all, &read.stored_tags(), &present);
             }
             all.retain(|tag| !tx.stores_facts() || !facts::is_fact(tag));
             all.sort();
@@ -57,6 +54,7 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
         } else {
             super::duplicates::united(tx.format, &kept, tags)
         };
+        new.set_stored_tags(stored);
     }
     if let Some(from) = command.valid_from {
         new.valid_from = from;

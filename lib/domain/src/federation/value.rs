@@ -3,7 +3,8 @@
 use crate::base::id::{MemoryId, Principal};
 use crate::base::kind::{Confidence, Kind, Origin};
 use crate::base::time::{Millis, Stamp};
-use crate::graph::attributes::extension;
+use crate::graph::attributes::facts::Facts;
+use crate::graph::attributes::{Annotated, MemoryAttributes, annotated, extension};
 use crate::graph::link::Link;
 use crate::graph::memory::{Alias, Evidence, Memory};
 use crate::graph::transcript::Turn;
@@ -34,10 +35,14 @@ pub struct Attributes {
     pub kind: Kind,
     pub confidence: Confidence,
     pub tags: Vec<String>,
+    pub attributes: MemoryAttributes,
+    pub facts: Facts,
     pub aliases: Vec<Alias>,
     pub agent_id: String,
     pub session_id: String,
 }
+
+annotated!(Attributes);
 
 impl Attributes {
     pub fn of(memory: &Memory) -> Self {
@@ -45,6 +50,8 @@ impl Attributes {
             kind: memory.kind,
             confidence: memory.confidence,
             tags: memory.tags.clone(),
+            attributes: memory.attributes.clone(),
+            facts: memory.facts.clone(),
             aliases: memory.aliases.clone(),
             agent_id: memory.scope.agent_id.clone(),
             session_id: memory.scope.session_id.clone(),
@@ -53,7 +60,10 @@ impl Attributes {
 
     pub(crate) fn assign(self, memory: &mut Memory) {
         (memory.kind, memory.confidence) = (self.kind, self.confidence);
-        (memory.tags, memory.aliases) = (self.tags, self.aliases);
+        memory.tags = self.tags;
+        memory.attributes = self.attributes;
+        memory.facts = self.facts;
+        memory.aliases = self.aliases;
         (memory.scope.agent_id, memory.scope.session_id) = (self.agent_id, self.session_id);
     }
 }
@@ -131,29 +141,42 @@ impl Value {
 
     /// Leaves out what a MAC from before format 7 does not cover.
     pub fn drop_extension(&mut self) {
-        match self {
-            Self::Memory(memory) => memory.tags = extension::visible(&memory.tags),
-            Self::Attributes(attributes) => attributes.tags = extension::visible(&attributes.tags),
-            _ => {}
+        if let Some(annotated) = self.annotated_mut() {
+            annotated.set_stored_tags(annotated.visible_tags());
         }
     }
 
     pub(crate) fn has_extension(&self) -> bool {
-        self.tags().is_some_and(extension::is_in)
+        extension::is_in(&self.stored_tags())
     }
 
-    pub(crate) fn tags(&self) -> Option<&[String]> {
+    pub(crate) fn has_audience(&self) -> bool {
+        self.annotated().is_some_and(|one| one.annotations().1.has_audience())
+    }
+
+    /// Who its facts name as the writer of the present words.
+    pub(crate) fn writers(&self) -> Vec<Principal> {
+        self.annotated()
+            .map_or_else(Vec::new, |one| one.annotations().2.writers())
+    }
+
+    /// Empty for a value that is no part of a memory.
+    pub(crate) fn stored_tags(&self) -> Vec<String> {
+        self.annotated().map_or_else(Vec::new, Annotated::stored_tags)
+    }
+
+    pub(crate) fn annotated(&self) -> Option<&dyn Annotated> {
         match self {
-            Self::Memory(memory) => Some(&memory.tags),
-            Self::Attributes(attributes) => Some(&attributes.tags),
+            Self::Memory(memory) => Some(&**memory),
+            Self::Attributes(attributes) => Some(attributes),
             _ => None,
         }
     }
 
-    pub(crate) fn tags_mut(&mut self) -> Option<&mut Vec<String>> {
+    pub(crate) fn annotated_mut(&mut self) -> Option<&mut dyn Annotated> {
         match self {
-            Self::Memory(memory) => Some(&mut memory.tags),
-            Self::Attributes(attributes) => Some(&mut attributes.tags),
+            Self::Memory(memory) => Some(&mut **memory),
+            Self::Attributes(attributes) => Some(attributes),
             _ => None,
         }
     }
@@ -216,9 +239,9 @@ impl Value {
                 let texts = claims
                     .chain(ends)
                     .chain([&memory.content, &memory.metadata, &memory.source_prompt]);
-                texts.map(String::len).sum::<usize>() + lists(&memory.tags, &memory.aliases)
+                texts.map(String::len).sum::<usize>() + lists(&memory.stored_tags(), &memory.aliases)
             }
-            Self::Attributes(attributes) => lists(&attributes.tags, &attributes.aliases),
+            Self::Attributes(attributes) => lists(&attributes.stored_tags(), &attributes.aliases),
             Self::Evidence(_, evidence) => evidence.text.len(),
             Self::Link(link) => link.reason.len() + lists(&link.shared_terms, &[]),
             Self::Validity(_) | Self::Merged { .. } | Self::Removed => 0,

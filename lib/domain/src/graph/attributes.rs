@@ -1,9 +1,15 @@
 //! What the product knows about a memory besides its text: where it came from, what sort it is, its place on the page, its
 //! audience, and the part of a repository that it concerns.
 
+mod annotated;
 pub mod extension;
 pub mod facts;
 pub mod tags;
+
+use std::collections::BTreeSet;
+
+pub(crate) use annotated::annotated;
+pub use annotated::{Annotated, Annotations, is_bookkeeping};
 
 use crate::base::kind::Kind;
 use crate::base::owner::{is_all_users, is_end_user, person_of};
@@ -11,23 +17,13 @@ use crate::base::time::Millis;
 use crate::governance::repositories::ALL;
 use crate::graph::section::SectionLocation;
 
-const FOLDER: &str = "folder";
-const BRANCH: &str = "branch";
-const AUDIENCE: &str = "audience";
-const DOCUMENT: &str = "document";
-const SECTION: &str = "section";
-const SOURCE: &str = "source";
-const PAGE_STATUS: &str = "page_status";
-const LOCAL_TIME: &str = "local_time";
 const TEAM: &str = "team";
 /// The audience of a memory whose writer named no project.
 const UNNAMED: &str = "unnamed";
 const ALL_USERS: &str = "users";
-/// A merge keeps one of these only if both memories have it. It keeps an audience, so that no repetition opens a text to others.
-const NARROWING: [&str; 2] = [FOLDER, BRANCH];
 
 /// One part of how a memory came to be. A merge keeps those of both memories.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Provenance {
     /// The sentence rules found it in a turn.
     Extracted,
@@ -50,7 +46,7 @@ pub enum Provenance {
 }
 
 /// What a memory is for, beyond its [`Kind`]. A merge keeps those of both memories.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Category {
     /// A constraint or a requirement.
     Rule,
@@ -85,15 +81,86 @@ pub enum Audience {
     EndUsers,
 }
 
-/// The attributes of one memory. Its fields are private, so that it can grow. [`Self::from_tags`] derives it.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct MemoryAttributes {
-    /// A bit for each variant.
-    provenance: u32,
-    categories: u32,
-    placement: Placement,
-    /// Keys and values, also those that this release does not know.
-    extension: Vec<(String, String)>,
+/// One thing that the product knows about a memory. [`tags`] has its stored spelling.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Attribute {
+    Origin(Provenance),
+    Category(Category),
+    /// Extraction's second sort of rule, for what something needs.
+    Requirement,
+    Pinned,
+    Demoted,
+    /// The statement denies or forbids.
+    Negated,
+    /// What else extraction noted about the sentence, such as `hedged` or `choice:redis`.
+    Reading(String),
+    Audience(String),
+    Branch(String),
+    /// The path of the imported document of which the memory is a section.
+    Document(String),
+    Folder(String),
+    /// A moment, and what the speaker's clock showed then.
+    LocalTime(String),
+    /// In a request only: the digest of the imported file that claims the memory.
+    OwnedBy(String),
+    PageStatus(String),
+    /// A [`SectionLocation`] as text. Few readers need it, so it is parsed on demand.
+    Section(String),
+    Source(String),
+    /// An entry that this release does not know, as it is stored.
+    Unknown(String),
+}
+
+impl Attribute {
+    /// What redaction and erasure search. An attribute without a value counts with the word that the API shows for it.
+    fn text(&self) -> Option<&str> {
+        match self {
+            Self::Reading(text)
+            | Self::Audience(text)
+            | Self::Branch(text)
+            | Self::Document(text)
+            | Self::Folder(text)
+            | Self::LocalTime(text)
+            | Self::OwnedBy(text)
+            | Self::PageStatus(text)
+            | Self::Source(text) => Some(text),
+            Self::Section(text) => SectionLocation::parse(text).is_none().then_some(text),
+            Self::Unknown(stored) => Some(extension::text(stored)),
+            Self::Origin(_) | Self::Category(_) | Self::Requirement | Self::Pinned | Self::Demoted | Self::Negated => {
+                self.word().map(extension::text)
+            }
+        }
+    }
+
+    /// Whether it ties a memory to a page that imports keep up to date.
+    const fn is_of_place(&self) -> bool {
+        matches!(self, Self::Section(_) | Self::Source(_) | Self::PageStatus(_))
+    }
+
+    /// Whether it does that, or names the document.
+    const fn is_of_document(&self) -> bool {
+        self.is_of_place() || matches!(self, Self::Document(_))
+    }
+}
+
+/// The values of one variant of [`Attribute`], in order.
+macro_rules! values {
+    ($attributes:expr, $variant:ident) => {
+        $attributes.iter().filter_map(|one| match one {
+            Attribute::$variant(value) => Some(value.as_str()),
+            _ => None,
+        })
+    };
+}
+
+/// The attributes of one memory. It is a set, because merges and concurrent changes at two sites can leave several values.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct MemoryAttributes(BTreeSet<Attribute>);
+
+impl std::fmt::Debug for MemoryAttributes {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.0.fmt(f)
+    }
 }
 
 impl MemoryAttributes {
@@ -104,57 +171,57 @@ impl MemoryAttributes {
 
     /// The same with this part of its origin.
     #[must_use]
-    pub const fn with(mut self, provenance: Provenance) -> Self {
-        self.provenance |= 1 << provenance as u32;
+    pub fn with(mut self, provenance: Provenance) -> Self {
+        self.insert(Attribute::Origin(provenance));
         self
     }
 
     /// The same in this category.
     #[must_use]
-    pub const fn in_category(mut self, category: Category) -> Self {
-        self.categories |= 1 << category as u32;
+    pub fn in_category(mut self, category: Category) -> Self {
+        self.insert(Attribute::Category(category));
         self
     }
 
     /// The same for this folder too. It is a path from the repository's root, and may have wildcards.
     #[must_use]
     pub fn in_folder(self, folder: &str) -> Self {
-        self.extended(FOLDER, folder)
+        self.extended(Attribute::Folder, folder)
     }
 
     /// The same for work on this branch.
     #[must_use]
     pub fn on_branch(self, branch: &str) -> Self {
-        self.extended(BRANCH, branch)
+        self.extended(Attribute::Branch, branch)
     }
 
     /// The same with the audience [`Audience::Team`], if its memory has no project.
     #[must_use]
     pub fn for_team(self) -> Self {
-        self.extended(AUDIENCE, TEAM)
+        self.extended(Attribute::Audience, TEAM)
     }
 
     /// The same for a write that names no project. The team reads it, but a share rule for `.all` does not send it.
     #[must_use]
     pub fn for_nobody_named(self) -> Self {
-        self.extended(AUDIENCE, UNNAMED)
+        self.extended(Attribute::Audience, UNNAMED)
     }
 
     /// Whether no writer of a memory without a project has named `.all`.
     pub fn names_no_readers(&self) -> bool {
-        self.values(AUDIENCE).any(|one| one == UNNAMED) && self.values(AUDIENCE).all(|one| one != TEAM)
+        values!(self, Audience).any(|one| one == UNNAMED) && values!(self, Audience).all(|one| one != TEAM)
     }
 
     /// The same for a memory of `PROJECT/users`. Without this it stays the team's, because a team's project can have such a name.
     #[must_use]
     pub fn for_all_users(self) -> Self {
-        self.extended(AUDIENCE, ALL_USERS)
+        self.extended(Attribute::Audience, ALL_USERS)
     }
 
     /// Whether the end users who can look into this project are shown the memory.
     pub fn reaches_end_users(&self, project_key: &str) -> bool {
         if is_all_users(project_key) {
-            return self.values(AUDIENCE).any(|one| one == ALL_USERS);
+            return values!(self, Audience).any(|one| one == ALL_USERS);
         }
         self.audience(project_key) == Audience::EndUsers
     }
@@ -162,55 +229,55 @@ impl MemoryAttributes {
     /// The same with the imported file that owns it, named by a hexadecimal digest. The leader makes a [`facts::Owner`] of it.
     #[must_use]
     pub fn owned_by(self, file: &str) -> Self {
-        self.extended(facts::OWNER, file)
+        self.extended(Attribute::OwnedBy, file)
     }
 
     /// The same as a section of the document with this path.
     #[must_use]
     pub fn of_document(self, path: &str) -> Self {
         let (start, _) = path.split_at(path.floor_char_boundary(Self::PLACE_BYTES_MAX / 2));
-        self.extended(DOCUMENT, start)
+        self.extended(Attribute::Document, start)
     }
 
     /// Whether it is a section of an imported document. Searches find those, and briefings leave them out.
     pub fn is_document(&self) -> bool {
-        self.values(DOCUMENT).next().is_some()
+        values!(self, Document).next().is_some()
     }
 
     /// The path of its document.
     pub fn document(&self) -> Option<&str> {
-        self.values(DOCUMENT).max()
+        values!(self, Document).max()
     }
 
     /// The same at this place of a document.
     #[must_use]
     pub fn at_place(self, place: &SectionLocation) -> Self {
-        self.extended(SECTION, &place.to_text())
+        self.extended(Attribute::Section, &place.to_text())
     }
 
     /// Concurrent changes at two sites can leave several. [`SectionLocation::of`] chooses.
     pub fn places(&self) -> impl Iterator<Item = SectionLocation> {
-        self.values(SECTION).filter_map(SectionLocation::parse)
+        values!(self, Section).filter_map(SectionLocation::parse)
     }
 
     /// The same in the source of this name.
     #[must_use]
     pub fn in_source(self, name: &str) -> Self {
-        self.extended(SOURCE, name)
+        self.extended(Attribute::Source, name)
     }
 
     pub fn source(&self) -> Option<&str> {
-        self.values(SOURCE).max()
+        values!(self, Source).max()
     }
 
     /// The same with what its page says of itself, such as "superseded".
     #[must_use]
     pub fn with_page_status(self, status: &str) -> Self {
-        self.extended(PAGE_STATUS, status)
+        self.extended(Attribute::PageStatus, status)
     }
 
     pub fn page_status(&self) -> Option<&str> {
-        self.values(PAGE_STATUS).max()
+        values!(self, PageStatus).max()
     }
 
     /// The same with the speaker's UTC offset at a moment. It is stored only if their date was not that of UTC.
@@ -221,45 +288,87 @@ impl MemoryAttributes {
             return self;
         }
         self.extended(
-            LOCAL_TIME,
+            Attribute::LocalTime,
             &format!("{} {}", facts::format_time(at), facts::format_time(local)),
         )
     }
 
     /// What the speaker's clock showed at that moment, if it is stored.
     pub fn local_time(&self, at: Millis) -> Option<Millis> {
-        let mut known = self.values(LOCAL_TIME).filter_map(|value| value.split_once(' '));
+        let mut known = values!(self, LocalTime).filter_map(|value| value.split_once(' '));
         let (_, local) = known.find(|(moment, _)| facts::parse_time(moment) == Some(at))?;
         facts::parse_time(local)
     }
 
-    fn extended(mut self, key: &str, value: &str) -> Self {
+    fn extended(mut self, variant: fn(String) -> Attribute, value: &str) -> Self {
         if !value.is_empty() {
-            self.extension.push((key.to_owned(), value.to_owned()));
+            self.insert(variant(value.to_owned()));
         }
         self
     }
 
-    fn values(&self, key: &'static str) -> impl Iterator<Item = &str> {
-        let own = self.extension.iter().filter(move |(one, _)| one == key);
-        own.map(|(_, value)| value.as_str())
+    fn iter(&self) -> impl ExactSizeIterator<Item = &Attribute> {
+        self.0.iter()
+    }
+
+    pub(crate) fn insert(&mut self, attribute: Attribute) {
+        self.0.insert(attribute);
+    }
+
+    pub(crate) fn remove(&mut self, attribute: &Attribute) {
+        self.0.remove(attribute);
+    }
+
+    /// Adds all of `other`.
+    pub fn add(&mut self, other: Self) {
+        self.0.extend(other.0);
+    }
+
+    /// Ends the tie to a page that imports keep up to date. The name of the document stays.
+    pub fn leave_page(&mut self) {
+        self.0.retain(|one| !one.is_of_place());
+    }
+
+    /// Replaces the document and the place in it by those of `other`.
+    pub(crate) fn take_document_of(&mut self, other: &Self) {
+        self.0.retain(|one| !one.is_of_document());
+        self.0.extend(other.iter().filter(|one| one.is_of_document()).cloned());
+    }
+
+    /// Whether a memory without a project is kept from end users.
+    pub(crate) fn has_audience(&self) -> bool {
+        values!(self, Audience).next().is_some()
+    }
+
+    /// Keeps a memory without a project from end users.
+    pub(crate) fn keep_from_end_users(&mut self) {
+        if !self.has_audience() {
+            self.insert(Attribute::Audience(TEAM.to_owned()));
+        }
+    }
+
+    /// Whether its statement denies or forbids, as extraction read it.
+    pub fn is_negated(&self) -> bool {
+        self.0.contains(&Attribute::Negated)
     }
 
     /// The folders that it concerns. Without any, it concerns the whole repository.
     pub fn folders(&self) -> impl Iterator<Item = &str> {
-        self.values(FOLDER)
+        values!(self, Folder)
     }
 
     /// The branch on which it was written, unless it was repeated on another.
     pub fn branch(&self) -> Option<&str> {
-        self.values(BRANCH).next().filter(|_| self.values(BRANCH).count() == 1)
+        let mut branches = values!(self, Branch);
+        let first = branches.next()?;
+        branches.next().is_none().then_some(first)
     }
 
     /// Who can read a memory of this project. An audience that this release does not know keeps end users out too.
     pub fn audience(&self, project_key: &str) -> Audience {
         match project_key {
             ALL => Audience::Team,
-            "" if self.values(AUDIENCE).next().is_some() => Audience::Team,
+            "" if self.has_audience() => Audience::Team,
             key if key.is_empty() || is_end_user(key) => Audience::EndUsers,
             key if person_of(key).is_some() => Audience::Author,
             _ => Audience::Repository,
@@ -267,27 +376,35 @@ impl MemoryAttributes {
     }
 
     /// Whether this is part of how it came to be. An edit does not change that.
-    pub const fn has(&self, provenance: Provenance) -> bool {
-        self.provenance & (1 << provenance as u32) != 0
+    pub fn has(&self, provenance: Provenance) -> bool {
+        self.0.contains(&Attribute::Origin(provenance))
     }
 
     /// Whether it is in a category.
-    pub const fn is(&self, category: Category) -> bool {
-        self.categories & (1 << category as u32) != 0
+    pub fn is(&self, category: Category) -> bool {
+        let is_required = category == Category::Rule && self.0.contains(&Attribute::Requirement);
+        is_required || self.0.contains(&Attribute::Category(category))
     }
 
     /// Whether it is in any category.
-    pub const fn has_category(&self) -> bool {
-        self.categories != 0
+    pub fn has_category(&self) -> bool {
+        self.iter()
+            .any(|one| matches!(one, Attribute::Category(_) | Attribute::Requirement))
     }
 
     /// Its place on the page.
-    pub const fn placement(&self) -> Placement {
-        self.placement
+    pub fn placement(&self) -> Placement {
+        if self.0.contains(&Attribute::Pinned) {
+            Placement::Pinned
+        } else if self.0.contains(&Attribute::Demoted) {
+            Placement::Demoted
+        } else {
+            Placement::Ranked
+        }
     }
 
     /// Whether an assistant said it, and no user did.
-    pub const fn is_only_assistants(&self) -> bool {
+    pub fn is_only_assistants(&self) -> bool {
         self.has(Provenance::Assistant) && !self.has(Provenance::User)
     }
 

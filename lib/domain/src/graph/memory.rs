@@ -5,7 +5,8 @@ use crate::base::kind::{Confidence, Kind, Role};
 use crate::base::scope::Scope;
 use crate::base::statement::{Fingerprint, Statement};
 use crate::base::time::Millis;
-use crate::graph::attributes::{MemoryAttributes, Provenance};
+use crate::graph::attributes::facts::Facts;
+use crate::graph::attributes::{Annotated, MemoryAttributes, Provenance, annotated};
 
 /// One statement that the system keeps, in its current version.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,9 +23,12 @@ pub struct Memory {
     pub content: String,
     /// What sort of memory.
     pub kind: Kind,
-    /// The caller's tags and the stored form of [`Self::attributes`], sorted, without doubles. Show them through
-    /// [`visible`](crate::graph::attributes::extension::visible).
+    /// The caller's tags, sorted, without doubles.
     pub tags: Vec<String>,
+    /// What the product knows about it, such as its origin, its folders and its pin.
+    pub attributes: MemoryAttributes,
+    /// What has happened to its line, such as who reworded it. Read them through `TenantRows::line`.
+    pub facts: Facts,
     /// Other wordings that were merged in, oldest first; at most [`Memory::ALIASES_MAX`].
     pub aliases: Vec<Alias>,
     /// Caller's note on where it came from.
@@ -69,12 +73,9 @@ pub struct Memory {
 /// The tag of what was extracted from text that a user pasted or quoted.
 pub const PASTED: &str = Provenance::Pasted.tag();
 
-impl Memory {
-    /// What the product knows about it.
-    pub fn attributes(&self) -> MemoryAttributes {
-        MemoryAttributes::from_tags(&self.tags)
-    }
+annotated!(Memory);
 
+impl Memory {
     /// Most aliases kept; a further wording becomes evidence only, and the answer says so.
     pub const ALIASES_MAX: usize = 64;
     /// Most pieces of evidence kept; `evidence_count` goes on.
@@ -199,6 +200,10 @@ pub struct Version {
     pub kind: Kind,
     /// Tags of this state.
     pub tags: Vec<String>,
+    /// Attributes of this state.
+    pub attributes: MemoryAttributes,
+    /// Empty from format 7 on. Format 6 keeps a later peer's facts in its versions.
+    pub facts: Facts,
     /// World clock of this state.
     pub valid_from: Millis,
     /// World clock of this state.
@@ -207,17 +212,21 @@ pub struct Version {
     pub superseded_by: Option<MemoryId>,
 }
 
+annotated!(Version);
+
 impl Version {
     /// The note of a merge that gave the memory its metadata. Written from format 3 on.
     pub(crate) const ADDED_METADATA: &str = "a duplicate added its metadata";
 
-    /// The tags that the next state has and this one lacks.
+    /// The elements of the stored list that the next state has and this one lacks.
     pub(crate) fn added_tags(&self, memory: &Memory, versions: &[Self]) -> Vec<String> {
         let next = versions
             .iter()
             .find(|next| Some(next.version) == self.version.checked_add(1));
-        let tags = next.map_or(&memory.tags, |next| &next.tags);
-        tags.iter().filter(|tag| !self.tags.contains(tag)).cloned().collect()
+        let mut added = next.map_or_else(|| memory.stored_tags(), Annotated::stored_tags);
+        let own = self.stored_tags();
+        added.retain(|one| !own.contains(one));
+        added
     }
 }
 

@@ -18,13 +18,13 @@ pub struct CallerMetadata(BTreeMap<String, String>);
 impl CallerMetadata {
     /// That of a stored memory.
     pub fn of(memory: &Memory) -> Self {
-        Self::read(&memory.metadata, &memory.tags)
+        Self::read(&memory.metadata, &memory.attributes)
     }
 
-    pub(crate) fn read(metadata: &str, tags: &[String]) -> Self {
+    pub(crate) fn read(metadata: &str, attributes: &MemoryAttributes) -> Self {
         let mut members = members(metadata);
         members.remove(CLAIMED_AUTHOR);
-        let is_curators = members.keys().eq(&OF_CURATOR) && MemoryAttributes::from_tags(tags).has(Provenance::Curated);
+        let is_curators = members.keys().eq(&OF_CURATOR) && attributes.has(Provenance::Curated);
         if is_curators || members.keys().eq(&OF_IMPORT) {
             return Self::default();
         }
@@ -112,10 +112,10 @@ mod tests {
             ("", r#"{"order":1}"#, false, true),
             (r#"{"order":1}"#, "", false, true),
         ] {
-            let given = CallerMetadata::read(new, &[]);
+            let given = CallerMetadata::read(new, &MemoryAttributes::default());
             assert_eq!(
                 (
-                    given.differs_from(&CallerMetadata::read(stored, &[])),
+                    given.differs_from(&CallerMetadata::read(stored, &MemoryAttributes::default())),
                     given.survives_merge(stored)
                 ),
                 (differs, survives),

@@ -103,7 +103,7 @@ impl SectionLocation {
 
     /// Of several, every site takes the same: that of the wording which has won, and then the latest.
     pub fn of(memory: &Memory) -> Option<Self> {
-        let attributes = memory.attributes();
+        let attributes = &memory.attributes;
         let all = attributes.places();
         all.max_by_key(|place| {
             (
@@ -275,7 +275,7 @@ impl SectionRow {
         let key = SectionKey::new(&memory.scope.project_key(), place.source, place.page, memory.id);
         let row = Self {
             place,
-            is_named: memory.attributes().source().is_some(),
+            is_named: memory.attributes.source().is_some(),
             presence: Presence::Live,
             digests: Vec::new(),
             reader: 0,

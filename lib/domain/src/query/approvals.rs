@@ -4,7 +4,7 @@ use crate::base::id::{MemoryId, Principal};
 use crate::base::scope::Scope;
 use crate::base::time::Millis;
 use crate::governance::approval::Approvals;
-use crate::graph::attributes::{extension, facts};
+use crate::graph::attributes::{extension, is_bookkeeping};
 use crate::graph::transcript::storage::TurnChange;
 use crate::state::command::{Command, Entry, Remember, TenantCommand};
 use crate::state::curation::NoteChange;
@@ -74,7 +74,7 @@ pub fn contents(command: &Command) -> Vec<(&'static str, String)> {
             let others = [("label", &memory.label), ("evidence", &memory.evidence.text)];
             let others = others.into_iter().filter(|(_, text)| **text != memory.content);
             all.extend(others.map(|(name, text)| (name, text.clone())));
-            all.extend(memory.tags.iter().filter(|one| !facts::is_bookkeeping(one)).map(tag));
+            all.extend(memory.tags.iter().filter(|one| !is_bookkeeping(one)).map(tag));
             all.extend([
                 ("source_prompt", memory.source_prompt.clone()),
                 ("metadata", memory.metadata.clone()),
@@ -134,13 +134,7 @@ pub fn contents(command: &Command) -> Vec<(&'static str, String)> {
                 ),
                 ("note", c.note.clone()),
             ]);
-            all.extend(
-                c.tags
-                    .iter()
-                    .flatten()
-                    .filter(|one| !facts::is_bookkeeping(one))
-                    .map(tag),
-            );
+            all.extend(c.tags.iter().flatten().filter(|one| !is_bookkeeping(one)).map(tag));
             if c.tags.as_ref().is_some_and(Vec::is_empty) {
                 all.push(("tag", cleared(String::new())));
             }

@@ -14,7 +14,7 @@ impl TenantRows<'_> {
 
     /// Whose words a curator made a note from. The note's `author` is only who submitted it.
     pub fn speaker_of(&self, memory: &Memory) -> Option<Principal> {
-        if !memory.attributes().has(Provenance::Curated) {
+        if !memory.attributes.has(Provenance::Curated) {
             return None;
         }
         // Recall asks this for every note, and it is nearly always the first evidence.

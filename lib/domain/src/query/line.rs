@@ -67,7 +67,7 @@ impl Line<'_> {
 
     pub fn state(&self) -> LineState {
         let memory = self.memory;
-        let attributes = memory.attributes();
+        let attributes = &memory.attributes;
         if attributes.placement() == Placement::Pinned {
             return LineState::Pinned;
         }

@@ -7,7 +7,7 @@ use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, EvidenceId, MemoryId, Principal};
 use crate::base::scope::Scope;
 use crate::federation::{Record, RecordKey, Value, site_of};
-use crate::graph::attributes::{Provenance, facts};
+use crate::graph::attributes::Provenance;
 use crate::graph::memory::{ChangeReason, Evidence, Memory, Version};
 use crate::graph::removal::RemovalKey;
 use crate::query::trash::{FIRST_ID, LAST_ID};
@@ -212,7 +212,7 @@ impl Sources {
         }
         all.sort_by_key(|source| source.number);
         Some(Self {
-            has_facts: memory.tags.iter().any(|tag| facts::is_fact(tag)) && rows.format() >= FormatVersion::SEVENTH,
+            has_facts: !memory.facts.is_empty() && rows.format() >= FormatVersion::SEVENTH,
             memory,
             is_trashed,
             all,
@@ -225,14 +225,14 @@ impl Sources {
         self.all
             .iter()
             .find(|source| source.evidence.turn.is_some())
-            .filter(|_| self.memory.attributes().has(Provenance::Curated))
+            .filter(|_| self.memory.attributes.has(Provenance::Curated))
     }
 
     /// An edit makes a note explicit, and keeps its quotation from peers. Its own site still knows whose it is.
     fn is_peers_edited_note(&self) -> bool {
         let author = &self.memory.author;
         let is_own_statement = |source: &Source| source.act == Act::Statement && source.evidence.author == *author;
-        self.memory.attributes().has(Provenance::Curated)
+        self.memory.attributes.has(Provenance::Curated)
             && site_of(author).is_some()
             && !self.all.iter().any(is_own_statement)
     }
@@ -241,7 +241,7 @@ impl Sources {
     pub(crate) fn is_rewording(&self) -> bool {
         let is_typed = |source: &Source| source.supports() && source.evidence.turn.is_none();
         self.quotation().is_some()
-            && !self.memory.attributes().has(Provenance::Extracted)
+            && !self.memory.attributes.has(Provenance::Extracted)
             && !self.all.iter().any(is_typed)
     }
 

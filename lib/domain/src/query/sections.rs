@@ -98,7 +98,7 @@ impl TenantRows<'_> {
 
     /// `None` for a memory whose words are not a file's, which is as old as its last statement.
     pub fn written(&self, memory: &Memory) -> Option<Written> {
-        if !memory.attributes().is_document() {
+        if !memory.attributes.is_document() {
             return None;
         }
         let date = match SectionLocation::of(memory) {

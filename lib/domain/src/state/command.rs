@@ -17,6 +17,7 @@ use crate::governance::approval::{Decide, Review};
 use crate::governance::audit::{Audit, Chain};
 use crate::governance::erasure::Erasure;
 use crate::governance::policy::Policy;
+use crate::graph::attributes::MemoryAttributes;
 use crate::graph::memory::{Memory, VectorDraft};
 use crate::graph::transcript::storage::{ChangeTurns, TurnLink};
 use crate::state::clear::Clear;
@@ -392,7 +393,7 @@ pub struct NewMemory {
     pub content: String,
     /// What sort.
     pub kind: Kind,
-    /// Caller's and bookkeeping tags.
+    /// The caller's tags, the attributes and the facts as a stored list. Its order decides what a full memory takes.
     pub tags: Vec<String>,
     /// Caller's note.
     pub source_prompt: String,
@@ -419,6 +420,13 @@ pub struct NewMemory {
     pub vector: VectorDraft,
     /// A duplicate that the leader found and apply cannot match by fingerprint.
     pub similar: Option<SimilarMemory>,
+}
+
+impl NewMemory {
+    /// The attributes that the command gives it.
+    pub fn attributes(&self) -> MemoryAttributes {
+        MemoryAttributes::from_tags(&self.tags)
+    }
 }
 
 /// Evidence of a new memory.
@@ -535,7 +543,7 @@ pub struct UpdateMemory {
     pub label: Option<String>,
     /// New statement.
     pub content: Option<String>,
-    /// Replaces the caller's tags.
+    /// A stored list, which replaces the caller's tags and the attributes that do not survive an update.
     pub tags: Option<Vec<String>>,
     /// New start of validity.
     pub valid_from: Option<Millis>,

@@ -109,7 +109,7 @@ pub struct UndoCuration {
 }
 
 fn is_unedited(memory: &Memory, provenance: Provenance) -> bool {
-    memory.confidence != Confidence::Explicit && memory.attributes().has(provenance)
+    memory.confidence != Confidence::Explicit && memory.attributes.has(provenance)
 }
 
 /// Whether a curator wrote it. One that a person has edited is explicit instead.

@@ -9,6 +9,7 @@ pub mod prepare;
 use std::fmt;
 
 use crate::base::id::TenantId;
+use crate::graph::attributes::Annotated;
 use crate::graph::memory::Memory;
 use crate::graph::record::Record;
 
@@ -279,7 +280,7 @@ impl fmt::Display for ConflictReason {
 
 /// The fields in which a record differs from what is stored, by the names of the tool surface.
 pub(crate) fn differing(there: &Memory, file: &Memory, ignores_facts: bool) -> String {
-    let mut tags = [there.tags.clone(), sorted(&file.tags)];
+    let mut tags = [there.stored_tags(), sorted(&file.stored_tags())];
     if ignores_facts {
         tags.iter_mut().for_each(crate::graph::attributes::facts::remove);
     }

@@ -6,7 +6,7 @@ use crate::governance::erasure;
 use crate::governance::members::Entries;
 use crate::governance::policy::{Pattern, Policy};
 use crate::governance::projects::Projects;
-use crate::graph::attributes::extension;
+use crate::graph::attributes::{Annotated, extension};
 use crate::graph::record::Record;
 use crate::graph::removal::RemovalKey;
 use crate::graph::transcript::storage::TurnChange;
@@ -214,13 +214,14 @@ fn is_of_format_8(command: &TenantCommand) -> bool {
 fn has_extension(command: &TenantCommand) -> bool {
     let of_record = |record: &Record| match record {
         Record::Memory(record) => {
-            extension::is_in(&record.memory.tags) || record.versions.iter().any(|one| extension::is_in(&one.tags))
+            extension::is_in(&record.memory.stored_tags())
+                || record.versions.iter().any(|one| extension::is_in(&one.stored_tags()))
         }
         _ => false,
     };
     let of_difference = |difference: &Difference| match difference {
         Difference::Put(record, _) => of_record(record),
-        Difference::Version(_, version) => extension::is_in(&version.tags),
+        Difference::Version(_, version) => extension::is_in(&version.stored_tags()),
         Difference::Remove(..) | Difference::Hide(_) | Difference::HideSpans(_) | Difference::Section(_) => false,
     };
     match command {

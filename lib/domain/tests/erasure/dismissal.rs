@@ -1,7 +1,7 @@
 //! Dismissing an extracted memory never confirms it, whoever is erased afterwards.
 
 use waggle_domain::governance::erasure::record::Name;
-use waggle_domain::graph::attributes::Provenance;
+use waggle_domain::graph::attributes::{Annotated, Provenance};
 use waggle_domain::query::erasure::search::{Found, Search};
 use waggle_domain::state::command::UpdateMemory;
 use waggle_domain::state::tables::{Key, Row, Tables as _, TenantKey};
@@ -13,7 +13,8 @@ fn with_suggestion(format: FormatVersion) -> Shard {
     shard.run(ShardCommand::ActivateFormat(format).into());
     shard.say(1, "s", "never anchor here", "never anchor here");
     let mut row = shard.rows().memory(memory(1)).expect("a stored memory");
-    (row.confidence, row.tags) = (Confidence::Weak, vec![Provenance::Extracted.tag().to_owned()]);
+    row.confidence = Confidence::Weak;
+    row.set_stored_tags(vec![Provenance::Extracted.tag().to_owned()]);
     shard.model.put(
         Key::Tenant(shard.tenant.clone(), TenantKey::Memory(row.id)),
         Row::Memory(Box::new(row)),
@@ -87,7 +88,7 @@ fn a_dismissal_is_listed_for_review_after_the_memory_has_become_a_note() {
     shard.set_end("key:b", Some(shard.now));
     let mut row = shard.rows().memory(memory(1)).expect("a stored memory");
     assert_eq!(row.evidence_count, 1);
-    row.tags.insert(0, Provenance::Curated.tag().to_owned());
+    row.attributes = row.attributes.with(Provenance::Curated);
     shard.model.put(
         Key::Tenant(shard.tenant.clone(), TenantKey::Memory(row.id)),
         Row::Memory(Box::new(row)),

@@ -38,6 +38,8 @@ pub(crate) fn set_every_field(records: &mut [Record]) {
             content: "an old text".to_owned(),
             kind: Kind::Question,
             tags: vec!["old".to_owned()],
+            attributes: Default::default(),
+            facts: Default::default(),
             valid_from: Millis(3),
             valid_to: Some(Millis(4)),
             superseded_by: Some(other),

@@ -10,8 +10,8 @@ use waggle_domain::base::kind::{Confidence, Kind, Role};
 use waggle_domain::base::statement::{Fingerprint, Statement};
 use waggle_domain::base::time::Millis;
 use waggle_domain::federation::{Action, RecordKey, Share, Value, site_of};
-use waggle_domain::graph::attributes::facts::{self, LineFacts, Owner};
-use waggle_domain::graph::attributes::{Audience, MemoryAttributes, Provenance};
+use waggle_domain::graph::attributes::facts::{LineFacts, Owner};
+use waggle_domain::graph::attributes::{Annotated, Audience, MemoryAttributes, Provenance};
 use waggle_domain::graph::memory::{Memory, VectorDraft};
 use waggle_domain::state::command::{Command, NewSpan, NewTurn, ShardCommand, TenantCommand, UpdateMemory};
 
@@ -156,7 +156,7 @@ impl Sites {
             vector: None,
             note: String::new(),
         };
-        let mut tags = facts::without(&old.tags);
+        let mut tags = old.stored_tags_without_facts();
         tags.retain(|tag| tag != "pinned");
         match event {
             Event::Edit => {
@@ -181,7 +181,7 @@ impl Sites {
         let rows = self.rows(site);
         let mut lines = BTreeSet::new();
         for memory in rows.memories_after(None, usize::MAX) {
-            if memory.attributes().audience(&memory.scope.project_key()) == Audience::EndUsers {
+            if memory.attributes.audience(&memory.scope.project_key()) == Audience::EndUsers {
                 assert_eq!(site_of(&memory.author), None, "end users read a peer's note");
                 continue;
             }
@@ -189,7 +189,7 @@ impl Sites {
             let other = self.rows(1 - site);
             let is_note_there = other
                 .memory(memory.id)
-                .is_some_and(|there| there.attributes().audience(&there.scope.project_key()) == Audience::EndUsers);
+                .is_some_and(|there| there.attributes.audience(&there.scope.project_key()) == Audience::EndUsers);
             if is_note_there
                 && other
                     .quarantine(&name(site))
@@ -298,7 +298,7 @@ fn a_peer_neither_writes_for_end_users_nor_passes_as_a_local_person() {
     let mut batch = sites.read(0, 1, usize::MAX).unwrap();
     for head in batch.records.iter_mut().flat_map(|shipped| &mut shipped.record.heads) {
         match &mut head.value {
-            Value::Memory(memory) if memory.id == opened => memory.tags.clear(),
+            Value::Memory(memory) if memory.id == opened => memory.set_stored_tags(Vec::new()),
             Value::Memory(memory) => memory.author = Principal("site:s1/key:k".to_owned()),
             Value::Evidence(_, evidence) => evidence.author = Principal("site:s1/key:k".to_owned()),
             _ => {}

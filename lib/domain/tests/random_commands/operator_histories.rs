@@ -7,6 +7,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::federation::{Action, RecordKey, Share, Sharing, site_of};
+use waggle_domain::graph::attributes::Annotated;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::query::export::{Export, ExportKinds, ExportScope};
 use waggle_domain::query::federation::feed::Outbound;
@@ -208,7 +209,7 @@ fn run(count: usize, is_hub: bool, events: &[(usize, Event)]) {
     join(&mut history.sites);
     history.settle();
     // Each site has what its peers offer, and they agree on every memory that they both still have.
-    let shown = |memory: Memory| (memory.content, memory.tags, memory.valid_from, memory.valid_to);
+    let shown = |memory: Memory| (memory.stored_tags(), memory.content, memory.valid_from, memory.valid_to);
     for site in 0..count {
         history.sites.check(site);
         for peer in (0..count).filter(|peer| is_link(site, *peer)) {

@@ -7,7 +7,7 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::Principal;
 use waggle_domain::base::time::{Millis, Stamp};
 use waggle_domain::federation::{Action, Batch, Capabilities, Federate, Pulled, RecordKey, Share, Sharing};
-use waggle_domain::graph::attributes::facts;
+use waggle_domain::graph::attributes::Annotated;
 use waggle_domain::query::federation::feed::{Outbound, Summary};
 use waggle_domain::query::invariant;
 use waggle_domain::state::command::{Command, Entry, ShardCommand, TenantCommand};
@@ -233,7 +233,7 @@ impl Sites {
                             &m.metadata,
                             m.kind,
                             // Each site writes its own people without its name.
-                            facts::without(&m.tags),
+                            m.stored_tags_without_facts(),
                             aliases,
                             m.valid_from,
                             m.valid_to,

@@ -6,7 +6,7 @@ use waggle_domain::base::id::{LinkId, MemoryId};
 use waggle_domain::base::kind::{Confidence, Kind, Role};
 use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::attributes::extension;
+use waggle_domain::graph::attributes::Annotated;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_language::correction::Correction;
@@ -147,10 +147,7 @@ impl<'a> Node<'a> {
             label,
             content,
             aliases: aliases.map(|alias| redactor.text(&alias.text)).collect(),
-            tags: extension::visible(&memory.tags)
-                .iter()
-                .map(|tag| redactor.text(tag))
-                .collect(),
+            tags: memory.visible_tags().iter().map(|tag| redactor.text(tag)).collect(),
             support,
         }
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use waggle_domain::base::id::MemoryId;
-use waggle_domain::graph::attributes::extension;
+use waggle_domain::graph::attributes::Annotated;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::graph::record::MemoryRecord;
@@ -146,10 +146,7 @@ fn node(record: &MemoryRecord, options: PageOptions<'_>, redactor: &Redactor, by
         kind: memory.kind.word(),
         state: state(memory, options).word(),
         confidence: memory.confidence.word(),
-        tags: extension::visible(&memory.tags)
-            .iter()
-            .map(|tag| redactor.text(tag))
-            .collect(),
+        tags: memory.visible_tags().iter().map(|tag| redactor.text(tag)).collect(),
         evidence: evidence(record, redactor, &mut room),
         aliases: aliases(memory, redactor, &mut room),
         project: memory.scope.project.clone(),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use waggle_domain::base::id::{MemoryId, TurnId};
 use waggle_domain::base::scope::name_key;
 use waggle_domain::federation::{self, Value};
-use waggle_domain::graph::attributes::{extension, facts};
+use waggle_domain::graph::attributes::Annotated;
 use waggle_domain::graph::memory::{Evidence, Usage};
 use waggle_domain::graph::record::{MemoryRecord, Record};
 use waggle_domain::graph::transcript::Session;
@@ -51,9 +51,11 @@ impl Pass<'_> {
         if self.masked() > masked {
             drop_fingerprints(record, statement_changed);
             if let Record::Memory(record) = record {
-                drop_stale_tags(&mut record.memory.tags, &record.memory.content);
+                let content = record.memory.content.clone();
+                drop_stale_tags(&mut record.memory, &content);
                 for version in &mut record.versions {
-                    drop_stale_tags(&mut version.tags, &version.content);
+                    let content = version.content.clone();
+                    drop_stale_tags(version, &content);
                 }
             }
         }
@@ -92,11 +94,9 @@ impl Pass<'_> {
             }
             Value::Evidence(_, mut evidence) => return self.text(project, "evidence", &mut evidence.text).map(drop),
             Value::Attributes(attributes) => {
-                let aliases = attributes.aliases.into_iter().map(|alias| alias.text);
-                let written = attributes.tags.iter().filter(|tag| !facts::is_bookkeeping(tag));
-                let tags = written.map(|tag| extension::text(tag).to_owned());
-                for mut text in aliases.chain(tags) {
-                    self.text(project, "attributes", &mut text)?;
+                let aliases = attributes.aliases.iter().map(|alias| alias.text.as_str());
+                for text in aliases.chain(attributes.annotation_texts()) {
+                    self.text(project, "attributes", &mut text.to_owned())?;
                 }
                 return Ok(());
             }
@@ -107,16 +107,18 @@ impl Pass<'_> {
 }
 
 /// Removes extracted tags whose value was masked in the content. They are normalized, so a rule may not recognize them.
-fn drop_stale_tags(tags: &mut Vec<String>, content: &str) {
+fn drop_stale_tags(annotated: &mut dyn Annotated, content: &str) {
     if !content.contains(PLACEHOLDER_PREFIX) {
         return;
     }
     let letters = |text: &str| text.to_lowercase().replace(|c: char| !c.is_alphanumeric(), "");
     let content = letters(content);
+    let mut tags = annotated.stored_tags();
     tags.retain(|tag| match tag.split_once(':') {
         Some(("choice" | "previous" | "rejected", value)) => content.contains(&letters(value)),
         _ => true,
     });
+    annotated.set_stored_tags(tags);
 }
 
 /// Redacts records that arrive in export order: sessions, turns, memories, links.

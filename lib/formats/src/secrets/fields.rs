@@ -1,7 +1,7 @@
 //! The free texts of a record, with the names that findings show.
 
 use waggle_domain::base::statement::Statement;
-use waggle_domain::graph::attributes::{extension, facts};
+use waggle_domain::graph::attributes::Annotated;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::Evidence;
 use waggle_domain::graph::record::{MemoryRecord, Record};
@@ -49,7 +49,7 @@ fn visit_memory(record: &mut MemoryRecord, visit: &mut impl FnMut(&str, &mut Str
     let memory = &mut record.memory;
     visit(LABEL, &mut memory.label);
     visit(CONTENT, &mut memory.content);
-    list("tags", &mut memory.tags, visit);
+    memory.edit_annotation_texts(&mut |at, text| visit(&format!("tags[{at}]"), text));
     for (index, alias) in memory.aliases.iter_mut().enumerate() {
         visit(&format!("aliases[{index}].text"), &mut alias.text);
     }
@@ -65,7 +65,7 @@ fn visit_memory(record: &mut MemoryRecord, visit: &mut impl FnMut(&str, &mut Str
         visit(&format!("versions[{index}].label"), &mut version.label);
         visit(&format!("versions[{index}].content"), &mut version.content);
         visit(&format!("versions[{index}].note"), &mut version.note);
-        list(&format!("versions[{index}].tags"), &mut version.tags, visit);
+        version.edit_annotation_texts(&mut |at, text| visit(&format!("versions[{index}].tags[{at}]"), text));
     }
 }
 
@@ -81,18 +81,10 @@ fn visit_statement(statement: &mut Statement, visit: &mut impl FnMut(&str, &mut 
 
 fn visit_link(link: &mut Link, visit: &mut impl FnMut(&str, &mut String)) {
     visit("reason", &mut link.reason);
-    list("shared_terms", &mut link.shared_terms, visit);
+    for (index, term) in link.shared_terms.iter_mut().enumerate() {
+        visit(&format!("shared_terms[{index}]"), term);
+    }
     if let Some(resolution) = &mut link.resolution {
         visit("resolution.note", &mut resolution.note);
-    }
-}
-
-fn list(field: &str, texts: &mut [String], visit: &mut impl FnMut(&str, &mut String)) {
-    for (index, text) in texts
-        .iter_mut()
-        .enumerate()
-        .filter(|(_, text)| !facts::is_bookkeeping(text))
-    {
-        extension::edit_text(text, |text| visit(&format!("{field}[{index}]"), text));
     }
 }

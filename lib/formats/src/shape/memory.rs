@@ -8,7 +8,7 @@ use waggle_domain::base::kind::{Confidence, Kind, Role};
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::attributes::extension;
+use waggle_domain::graph::attributes::{Annotated, Annotations, extension};
 use waggle_domain::graph::memory::{
     Alias, ChangeReason, Erased, Evidence, Memory, Tombstone, TurnSpan, Usage, Version,
 };
@@ -29,11 +29,11 @@ fn split_tags(stored: &[String]) -> (Vec<String>, Extension) {
 }
 
 /// One pair more than the limit is enough for the record's check to refuse it.
-fn join_tags(tags: Vec<String>, attributes: Extension) -> Vec<String> {
+fn join_tags(tags: Vec<String>, attributes: Extension) -> Annotations {
     let pairs = attributes
         .into_iter()
         .flat_map(|(key, values)| values.into_iter().map(move |value| (key.clone(), value)));
-    extension::join(tags, pairs.take(crate::limits::TAGS_MAX + 1))
+    Annotations::from_stored(extension::join(tags, pairs.take(crate::limits::TAGS_MAX + 1)))
 }
 
 /// Counts of links are not in it: whoever stores the links counts them, and an export of one project leaves some out.
@@ -158,7 +158,7 @@ fn is_zero(number: &u32) -> bool {
 impl From<&MemoryRecord> for MemoryShape {
     fn from(record: &MemoryRecord) -> Self {
         let memory = &record.memory;
-        let (tags, attributes) = split_tags(&memory.tags);
+        let (tags, attributes) = split_tags(&memory.stored_tags());
         Self {
             attributes,
             access_count: record.usage.days,
@@ -197,6 +197,7 @@ impl From<&MemoryRecord> for MemoryShape {
 
 impl From<MemoryShape> for MemoryRecord {
     fn from(shape: MemoryShape) -> Self {
+        let annotations = join_tags(shape.tags, shape.attributes);
         let memory = Memory {
             id: shape.id.0,
             namespace: shape.namespace,
@@ -208,7 +209,9 @@ impl From<MemoryShape> for MemoryRecord {
             label: shape.label,
             content: shape.content,
             kind: shape.node_type.0,
-            tags: join_tags(shape.tags, shape.attributes),
+            tags: annotations.tags,
+            attributes: annotations.attributes,
+            facts: annotations.facts,
             aliases: shape.aliases.into_iter().map(Alias::from).collect(),
             source_prompt: shape.source_prompt,
             metadata: shape.metadata,
@@ -311,7 +314,7 @@ impl EvidenceShape {
 
 impl From<&Version> for VersionShape {
     fn from(version: &Version) -> Self {
-        let (tags, attributes) = split_tags(&version.tags);
+        let (tags, attributes) = split_tags(&version.stored_tags());
         Self {
             attributes,
             content: version.content.clone(),
@@ -333,6 +336,7 @@ impl From<&Version> for VersionShape {
 
 impl From<VersionShape> for Version {
     fn from(shape: VersionShape) -> Self {
+        let annotations = join_tags(shape.tags, shape.attributes);
         Self {
             version: shape.version,
             recorded_at: shape.recorded_at.0,
@@ -342,7 +346,9 @@ impl From<VersionShape> for Version {
             label: shape.label,
             content: shape.content,
             kind: shape.node_type.0,
-            tags: join_tags(shape.tags, shape.attributes),
+            tags: annotations.tags,
+            attributes: annotations.attributes,
+            facts: annotations.facts,
             valid_from: shape.valid_from.0,
             valid_to: shape.valid_to.map(|at| at.0),
             superseded_by: shape.superseded_by.map(|id| id.0),

@@ -7,7 +7,7 @@ use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::attributes::extension;
+use waggle_domain::graph::attributes::Annotated;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::record::MemoryRecord;
 
@@ -156,7 +156,9 @@ impl<'a> Comparison<'a> {
         let Said::Value(tags) = self.note.tags() else { return };
         let base = self.base.as_ref().map(|base| base.tags.clone());
         let current = self.current.tags.clone();
-        let hidden = extension::visible(&self.memory.tags)
+        let hidden = self
+            .memory
+            .visible_tags()
             .iter()
             .any(|tag| self.redactor.again(tag) != *tag);
         let reason = match (

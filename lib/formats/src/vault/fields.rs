@@ -2,7 +2,7 @@
 
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::attributes::extension;
+use waggle_domain::graph::attributes::Annotated;
 use waggle_domain::graph::attributes::tags::{DEMOTED, PINNED, partition};
 use waggle_domain::graph::memory::{Memory, Version};
 use waggle_domain::graph::record::MemoryRecord;
@@ -27,7 +27,7 @@ impl Fields {
         Self {
             label: shown_label(&redactor.again(&memory.label)),
             content: redactor.again(&memory.content),
-            tags: shown_tags(&memory.tags, redactor),
+            tags: shown_tags(memory, redactor),
             kind: memory.kind,
             valid_from: memory.valid_from,
             valid_to: memory.valid_to,
@@ -38,7 +38,7 @@ impl Fields {
         Self {
             label: shown_label(&redactor.again(&version.label)),
             content: redactor.again(&version.content),
-            tags: shown_tags(&version.tags, redactor),
+            tags: shown_tags(version, redactor),
             kind: version.kind,
             valid_from: version.valid_from,
             valid_to: version.valid_to,
@@ -73,8 +73,9 @@ pub(super) fn shown_label(label: &str) -> String {
     one_line(label).trim().to_owned()
 }
 
-pub(super) fn shown_tags(tags: &[String], redactor: &Redactor) -> Vec<String> {
-    let mut shown: Vec<String> = extension::visible(tags)
+pub(super) fn shown_tags(annotated: &dyn Annotated, redactor: &Redactor) -> Vec<String> {
+    let mut shown: Vec<String> = annotated
+        .visible_tags()
         .iter()
         .map(|tag| redactor.again(tag).trim().to_owned())
         .collect();
@@ -96,7 +97,8 @@ pub(super) fn plain_text(text: &str) -> String {
 
 /// Equal but for the tags of `memory` that no caller can remove.
 pub(super) fn same_tags(a: &[String], b: &[String], memory: &Memory) -> bool {
-    let (_, attributes) = partition(&memory.tags);
+    let stored = memory.stored_tags();
+    let (_, attributes) = partition(&stored);
     let is_own = |tag: &&String| !attributes.contains(&tag.as_str()) || [PINNED, DEMOTED].contains(&tag.as_str());
     a.iter().filter(is_own).eq(b.iter().filter(is_own))
 }

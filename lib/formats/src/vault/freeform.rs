@@ -61,7 +61,7 @@ impl Origin {
         let facts = LineFacts::of(memory);
         let is_only_source = match facts.owner {
             // A peer before format 7 pins a memory without taking it from its file.
-            Some(Owner::File(file)) => file == self.note && memory.attributes().placement() != Placement::Pinned,
+            Some(Owner::File(file)) => file == self.note && memory.attributes.placement() != Placement::Pinned,
             Some(_) => false,
             None => facts.writer.is_none() && memory.evidence_count <= self.evidence,
         };
@@ -113,7 +113,7 @@ impl<'a> Imported<'a> {
         for memory in graph.memories().map(|record| &record.memory) {
             if let Some(place) = SectionLocation::of(memory) {
                 pages.insert((memory.scope.project_key(), place.source, place.page));
-                if memory.attributes().source().is_some() {
+                if memory.attributes.source().is_some() {
                     let page = (memory.scope.project_key(), place.page);
                     named_pages.entry(page).or_default().push(memory);
                 }
@@ -125,7 +125,7 @@ impl<'a> Imported<'a> {
             // One that ended because its file dropped it may still be in another file.
             let was_dropped =
                 memory.valid_to.is_some() && origin.as_ref().is_some_and(|origin| origin.revision.is_empty());
-            if memory.attributes().has(Provenance::Imported) && !was_dropped {
+            if memory.attributes.has(Provenance::Imported) && !was_dropped {
                 let texts = memory.aliases.iter().map(|alias| &alias.text).chain([&memory.content]);
                 texts.for_each(|text| rules.entry((project.clone(), text.as_str())).or_default().push(memory));
             }
@@ -153,7 +153,7 @@ impl<'a> Imported<'a> {
         let Some(current) = twins.iter().find(|twin| twin.state_at(now) != State::Closed) else {
             return twins.first().map(|retired| retired.id);
         };
-        let stored = current.attributes();
+        let stored = &current.attributes;
         let has_folder = |folder: &str| stored.folders().any(|own| own == folder);
         let is_covered = stored.folders().next().is_none()
             || (wanted.folders().next().is_some() && wanted.folders().all(has_folder));
@@ -167,7 +167,7 @@ impl<'a> Imported<'a> {
             .notes
             .get(&(project.clone(), name.clone()))
             .map_or(&[][..], Vec::as_slice);
-        let has_sections = earlier.iter().any(|(_, memory)| memory.attributes().is_document());
+        let has_sections = earlier.iter().any(|(_, memory)| memory.attributes.is_document());
         if !note.is_document {
             let page = (
                 project.clone(),
@@ -264,7 +264,7 @@ impl<'a> Imported<'a> {
                     // What other sources say too is not this note's to move to other folders.
                     let kept = in_folders_of(attributes, memory);
                     let mut tags = stored_tags(&store.tags, if before.owns(memory) { &owned } else { &kept });
-                    let is_pinned = memory.attributes().placement() == Placement::Pinned;
+                    let is_pinned = memory.attributes.placement() == Placement::Pinned;
                     tags.extend(is_pinned.then(|| tags::PINNED.to_owned()));
                     changes.updates.push(UpdateMemory {
                         label: Some(store.label),
@@ -298,7 +298,7 @@ impl<'a> Imported<'a> {
         for (origin, memory) in earlier.into_values() {
             // An earlier release stored the file as one note, with a number for its part.
             let was_whole = (has_rules(note) && origin.part == "1" && memory.content.contains(body))
-                || (note.is_document && !memory.attributes().is_document());
+                || (note.is_document && !memory.attributes.is_document());
             if !was_whole && options.modified_at.is_some_and(|at| at < memory.recorded_at) {
                 changes.conflicts.push(conflict(memory, note, None));
                 continue;

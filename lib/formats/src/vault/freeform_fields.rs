@@ -35,7 +35,7 @@ pub(super) fn attributes_of(note: &Note) -> MemoryAttributes {
 
 /// False for a current rule that an earlier release imported as a plain note, or whose only file now names other folders.
 pub(super) fn has_all(memory: &Memory, wanted: &MemoryAttributes, is_owned: bool) -> bool {
-    let stored = memory.attributes();
+    let stored = &memory.attributes;
     let has_folders = !is_owned || stored.folders().collect::<BTreeSet<_>>() == wanted.folders().collect();
     !wanted.is(Category::Rule) || memory.valid_to.is_some() || (stored.is(Category::Rule) && has_folders)
 }
@@ -46,7 +46,7 @@ pub(super) fn in_folders_of(wanted: &MemoryAttributes, memory: &Memory) -> Memor
         return MemoryAttributes::default();
     }
     memory
-        .attributes()
+        .attributes
         .folders()
         .fold(imported_rule(), MemoryAttributes::in_folder)
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use waggle_domain::base::id::{MemoryId, TenantId};
 use waggle_domain::base::kind::Confidence;
-use waggle_domain::graph::attributes::{extension, facts};
+use waggle_domain::graph::attributes::{Annotated, extension, facts};
 use waggle_domain::graph::link::{Link, Resolution};
 use waggle_domain::graph::memory::Evidence;
 use waggle_domain::graph::record::MemoryRecord;
@@ -104,7 +104,7 @@ impl File {
         front.text("agent_id", &memory.scope.agent_id);
         front.text("session_id", &memory.scope.session_id);
         front.text("node_type", memory.kind.word());
-        let mut stored = memory.tags.clone();
+        let mut stored = memory.stored_tags();
         if content != memory.content || label != memory.label {
             // They have a digest of the unmasked text.
             facts::remove(&mut stored);
@@ -113,7 +113,7 @@ impl File {
         for tag in &tags {
             redactor.text(tag);
         }
-        front.texts("tags", shown_tags(&memory.tags, redactor).iter().map(String::as_str));
+        front.texts("tags", shown_tags(memory, redactor).iter().map(String::as_str));
         if !attributes.is_empty() {
             let lines: Vec<String> = attributes
                 .iter()

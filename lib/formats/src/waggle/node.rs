@@ -7,6 +7,7 @@ use waggle_domain::base::id::{EvidenceId, MemoryId, Principal};
 use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::statement::Statement;
+use waggle_domain::graph::attributes::Annotations;
 use waggle_domain::graph::memory::{Alias, Evidence, Memory, Usage};
 use waggle_domain::graph::record::MemoryRecord;
 use waggle_language::extract::RULES_VERSION;
@@ -151,6 +152,7 @@ pub(crate) fn from_line(line: Value, importer: &Importer, changes: &mut ChangeLo
     };
     let aliases = aliases_of(&line, &content, importer, changes, |text| read(&label, text))?;
     let evidence = evidence_of(&line, id, &scope, importer, changes)?;
+    let annotations = Annotations::from_stored(tags);
     let memory = Memory {
         id,
         namespace: String::new(),
@@ -158,7 +160,9 @@ pub(crate) fn from_line(line: Value, importer: &Importer, changes: &mut ChangeLo
         label,
         content,
         kind,
-        tags,
+        tags: annotations.tags,
+        attributes: annotations.attributes,
+        facts: annotations.facts,
         aliases,
         source_prompt: cut(
             "source_prompt",

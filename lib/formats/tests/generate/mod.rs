@@ -185,6 +185,8 @@ impl Draw {
             content: self.text(),
             kind: self.pick(Kind::ALL),
             tags: self.list(3, Self::text),
+            attributes: Default::default(),
+            facts: Default::default(),
             valid_from,
             valid_to,
             superseded_by: self.maybe(|draw| MemoryId::from_uuid(draw.uuid())),
@@ -215,6 +217,8 @@ impl Draw {
                 content: self.text(),
                 kind: self.pick(Kind::ALL),
                 tags: self.list(4, Self::text),
+                attributes: Default::default(),
+                facts: Default::default(),
                 aliases: self.list(3, |draw| Alias {
                     text: draw.text(),
                     author: draw.principal(),

@@ -10,6 +10,7 @@ use waggle_domain::base::kind::{Confidence, Kind, Modality, Origin, Relationship
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::statement::{Fingerprint, Statement};
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::{MemoryAttributes, Provenance};
 use waggle_domain::graph::link::{Link, Resolution};
 use waggle_domain::graph::memory::{Alias, ChangeReason, Evidence, Memory, Tombstone, TurnSpan, Usage, Version};
 use waggle_domain::graph::record::{MemoryRecord, Record};
@@ -58,7 +59,9 @@ pub fn memory(number: u16, label: &str, content: &str) -> MemoryRecord {
             label: label.to_owned(),
             content: content.to_owned(),
             kind: Kind::Fact,
-            tags: vec!["observed".to_owned(), "storage".to_owned()],
+            tags: vec!["storage".to_owned()],
+            attributes: MemoryAttributes::default().with(Provenance::Extracted),
+            facts: Default::default(),
             aliases: Vec::new(),
             source_prompt: String::new(),
             metadata: String::new(),
@@ -180,6 +183,8 @@ pub fn changed(record: &MemoryRecord, change: impl FnOnce(&mut Memory)) -> Memor
         content: old.content.clone(),
         kind: old.kind,
         tags: old.tags.clone(),
+        attributes: old.attributes.clone(),
+        facts: old.facts.clone(),
         valid_from: old.valid_from,
         valid_to: old.valid_to,
         superseded_by: None,

@@ -178,7 +178,7 @@ fn in_trash(import: &Import<'_>, page: &Page, siblings: &[Memory]) -> Vec<(Memor
 fn by_number(import: &Import<'_>, parts: &[Section], own: &[Memory]) -> Vec<(MemoryId, String)> {
     let mut found = Vec::new();
     let Some(sibling) = own.first() else { return found };
-    let attributes = sibling.attributes();
+    let attributes = &sibling.attributes;
     let Some((former, origin)) = attributes.document().zip(origin_of(sibling)) else {
         return found;
     };

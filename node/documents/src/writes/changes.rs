@@ -2,7 +2,7 @@
 
 use waggle_domain::base::id::{LinkId, derived_uuid};
 use waggle_domain::base::kind::Relationship;
-use waggle_domain::graph::attributes::{facts, tags};
+use waggle_domain::graph::attributes::{Annotated, tags};
 use waggle_domain::graph::memory::{ChangeReason, Memory, State};
 use waggle_domain::graph::section::SectionLocation;
 use waggle_domain::state::sections::{Ending, Revision};
@@ -132,7 +132,7 @@ impl Writer<'_, '_> {
         let versions = self.import.rows.versions(memory.id, Memory::VERSIONS_KEPT_MAX as usize);
         let is_repeated = versions.iter().any(|version| version.reason == ChangeReason::Merge);
         let mut update = update_of(self.import, memory);
-        let mut all = facts::without(&memory.tags);
+        let mut all = memory.stored_tags_without_facts();
         all.retain(|tag| !tags::is_of_place(tag));
         update.tags = Some(all);
         update.metadata = origin_of(memory).map(|origin| origin.removed());

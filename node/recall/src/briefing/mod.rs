@@ -185,7 +185,7 @@ fn rules_of_page(
     let page = page::lay_out(source, request, needed.clone(), preferences, "", false);
     let mut rules = Vec::new();
     for line in page.lines {
-        let attributes = line.attributes();
+        let attributes = &line.attributes;
         if (attributes.placement() == Placement::Pinned || attributes.is_binding(line.kind))
             && let Some(candidate) = preferences
                 .iter()
@@ -287,7 +287,7 @@ fn conflict_line((link, a, b): &(Link, Memory, Memory)) -> Line {
 }
 
 fn line(memory: &Memory, passages: &PassageFinder) -> Line {
-    let bytes_max = if memory.attributes().is_binding(memory.kind) {
+    let bytes_max = if memory.attributes.is_binding(memory.kind) {
         Page::LINE_BYTES_MAX
     } else {
         LINE_BYTES_MAX - 40

@@ -92,7 +92,7 @@ fn is_open(settings: &Projects, key: &str) -> bool {
 
 impl<'a> Probe<'a> {
     fn of(written: &'a Memory, vector: Option<&'a Vector>, effort: Effort) -> Self {
-        let is_rule = written.attributes().is_binding(written.kind);
+        let is_rule = written.attributes.is_binding(written.kind);
         Self {
             text: &written.content,
             vectors: Vec::from_iter(vector),

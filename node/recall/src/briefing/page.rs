@@ -85,7 +85,7 @@ impl Page {
                 continue;
             };
             // Earlier releases extracted every sentence of an episode.
-            if !may_be_rule(memory.kind, &memory.tags, &memory.content) || !was_typed(source.rows, &memory) {
+            if !may_be_rule(memory.kind, &memory.attributes, &memory.content) || !was_typed(source.rows, &memory) {
                 continue;
             }
             if let Some(sentence) = whole_sentence(source.rows, &memory, request.now) {
@@ -104,7 +104,7 @@ impl Page {
 
 /// A hash of what lines with one heading have in common.
 pub(super) fn heading_of(memory: &Memory) -> u64 {
-    let attributes = memory.attributes();
+    let attributes = &memory.attributes;
     let shared = (
         &memory.author,
         memory.kind,
@@ -368,17 +368,16 @@ pub(super) fn lay_out(
 
 /// A confirmed sentence has the branch of its episode. A rule holds on every branch.
 fn add_branch(source: Source<'_>, line: &mut Memory) {
-    let attributes = line.attributes();
+    let attributes = &line.attributes;
     if attributes.has(Provenance::Extracted) && !attributes.is_binding(line.kind) {
         let branch = branch_of(source.rows, line).unwrap_or_default();
-        line.tags
-            .extend(MemoryAttributes::default().on_branch(&branch).to_tags());
+        line.attributes.add(MemoryAttributes::default().on_branch(&branch));
     }
 }
 
 /// What has recurred comes first, whatever its kind. Among equals, a plain fact or note comes last. 0 keeps it off the page.
 pub(super) fn weight_of(memory: &Memory, class: Class, replaces_others: bool) -> u32 {
-    let attributes = memory.attributes();
+    let attributes = &memory.attributes;
     // Pinning and unpinning makes pasted text explicit.
     let was_only_pinned = attributes.has(Provenance::Pasted)
         && memory.confidence == Confidence::Explicit

@@ -38,7 +38,7 @@ pub(super) fn own_preferences(source: Source<'_>, request: &Request) -> Vec<Cand
         let is_elsewhere = project != here && !project.is_empty() && !here.is_empty() && !is_end_user(&project);
         is_elsewhere
             && memory.state_at(request.now) == State::Current
-            && memory.attributes().placement() != Placement::Demoted
+            && memory.attributes.placement() != Placement::Demoted
             && match () {
                 () if memory.confidence == Confidence::Explicit => project == personal,
                 () if is_curated(memory) => is_said_by(rows, reader, memory),
@@ -76,7 +76,7 @@ pub(crate) fn is_others_taste(rows: TenantRows<'_>, request: &Request, memory: &
     let Some(reader) = &request.reader else { return false };
     memory.kind == Kind::Preference
         && is_curated(memory)
-        && !memory.attributes().is(Category::Rule)
+        && !memory.attributes.is(Category::Rule)
         && !is_end_user(&memory.scope.project_key())
         && !matches!(rows.line(memory).state(), LineState::Pinned | LineState::Confirmed)
         && !is_said_by(rows, reader, memory)

@@ -200,8 +200,8 @@ impl Reader<'_> {
     /// Of extracted memories, a profile has only the user's own facts and preferences.
     fn is_own_statement(&self, memory: &Memory) -> bool {
         matches!(memory.kind, Kind::Fact | Kind::Preference)
-            && memory.attributes().has(Provenance::User)
-            && !memory.attributes().has(Provenance::Pasted)
+            && memory.attributes.has(Provenance::User)
+            && !memory.attributes.has(Provenance::Pasted)
             && self.is_users(&memory.author)
             && self.is_in_own_words(memory)
     }
@@ -229,7 +229,7 @@ impl Reader<'_> {
         self.shown.remainder(line.text())?;
         match &line {
             ProfileLine::Memory(memory) => {
-                let attributes = memory.attributes();
+                let attributes = &memory.attributes;
                 let is_assistants = attributes.is_only_assistants() && speaker::of(&memory.content).is_some();
                 let copy = self.source.rows.line(memory).continuation();
                 let is_reworded = copy.is_some_and(|copy| copy.text_version > 1);

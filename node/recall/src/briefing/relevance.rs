@@ -46,7 +46,7 @@ pub(super) fn read_line(source: Source<'_>, request: &Request, candidate: &Candi
 }
 
 pub(super) fn is_confirmed(memory: &Memory) -> bool {
-    let attributes = memory.attributes();
+    let attributes = &memory.attributes;
     memory.confidence == Confidence::Explicit
         && attributes.has(Provenance::Extracted)
         && attributes.placement() != Placement::Demoted
@@ -56,7 +56,7 @@ pub(super) fn is_confirmed(memory: &Memory) -> bool {
 /// edited, or another part of the sentence no longer holds.
 pub fn whole_sentence(rows: TenantRows<'_>, memory: &Memory, now: Millis) -> Option<String> {
     let line = rows.line(memory);
-    if line.has_stored_confirmation() || !memory.attributes().has(Provenance::Extracted) {
+    if line.has_stored_confirmation() || !memory.attributes.has(Provenance::Extracted) {
         return line.sentence().map(str::to_owned);
     }
     let span = source_turn(rows, memory).filter(|_| memory.text_version == 1)?;
@@ -87,7 +87,7 @@ impl Durability {
     }
 
     fn of_words(rows: TenantRows<'_>, memory: &Memory) -> Self {
-        let attributes = memory.attributes();
+        let attributes = &memory.attributes;
         let is_open_item = memory.kind == Kind::Question || memory.due.is_some() || attributes.is(Category::Todo);
         let rating = match memory.kind {
             Kind::Entity if memory.confidence != Confidence::Explicit => 0.0,
@@ -164,7 +164,7 @@ pub(super) fn evidence_of(rows: TenantRows<'_>, memory: &Memory) -> Vec<Evidence
 
 /// Whether a memory was extracted from the assistant's words alone.
 pub(super) fn is_assistants(memory: &Memory) -> bool {
-    memory.confidence != Confidence::Explicit && memory.attributes().is_only_assistants()
+    memory.confidence != Confidence::Explicit && memory.attributes.is_only_assistants()
 }
 
 /// Whether a memory is an extracted question that the assistant answered in the same exchange, or that came up during its work.
@@ -229,7 +229,7 @@ pub(super) fn still_conflict(link: &Link, a: &Memory, b: &Memory) -> bool {
 /// Whether a user typed an extracted memory as a rule, a decision or a preference.
 pub(super) fn is_stated(rows: TenantRows<'_>, memory: &Memory) -> bool {
     let rating = super::memo::rating(rows, memory);
-    is_plainly_stated(memory.kind, &memory.tags, &memory.content, rating) && was_typed(rows, memory)
+    is_plainly_stated(memory.kind, &memory.attributes, &memory.content, rating) && was_typed(rows, memory)
 }
 
 /// Whether an extracted memory is in its user's own words, and not in what they pasted.
@@ -242,5 +242,5 @@ pub(super) fn was_typed(rows: TenantRows<'_>, memory: &Memory) -> bool {
     // The turn may have expired, or be hidden from this reader.
     let was_checked =
         memory.rules_version >= CHECKS_TYPING || !CODING_CLIENTS.contains(&memory.scope.agent_id.as_str());
-    was_checked && !memory.attributes().has(Provenance::Pasted)
+    was_checked && !memory.attributes.has(Provenance::Pasted)
 }

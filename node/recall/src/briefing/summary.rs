@@ -40,9 +40,9 @@ pub(crate) enum Class {
 
 impl Class {
     fn of(rows: TenantRows<'_>, memory: &Memory) -> Self {
-        match memory.attributes().placement() {
+        match memory.attributes.placement() {
             Placement::Pinned => Self::Pinned,
-            _ if memory.attributes().is_document() => Self::Document,
+            _ if memory.attributes.is_document() => Self::Document,
             Placement::Demoted => Self::Demoted,
             _ if is_curated(memory) => Self::Note,
             _ if memory.confidence == Confidence::Explicit => Self::Stored,
@@ -135,7 +135,7 @@ impl Summary {
     pub(crate) fn of(rows: TenantRows<'_>, memory: &Memory) -> Self {
         let class = Class::of(rows, memory);
         let line = rows.line(memory);
-        let attributes = memory.attributes();
+        let attributes = &memory.attributes;
         let project = memory.scope.project_key();
         let evidence = evidence_of(rows, memory);
         let mut conflicts = Vec::new();

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde_json::{Map, Value};
-use waggle_domain::graph::attributes::extension;
+use waggle_domain::graph::attributes::Annotated;
 use waggle_domain::graph::memory::Memory;
 
 use super::metadata::{self, Ordered, metadata_tags};
@@ -48,7 +48,7 @@ impl TagFilter {
             return true;
         }
         let mut own = metadata_tags(&memory.metadata);
-        own.extend(extension::visible(&memory.tags).iter().map(|tag| tag.to_lowercase()));
+        own.extend(memory.visible_tags().iter().map(|tag| tag.to_lowercase()));
         self.tags.iter().all(|tag| own.contains(tag))
             && self
                 .condition

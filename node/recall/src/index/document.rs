@@ -4,7 +4,7 @@ use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::{Confidence, Kind, Role};
 use waggle_domain::base::scope::namespace_of;
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::attributes::{facts, tags};
+use waggle_domain::graph::attributes::{Annotated, tags};
 use waggle_domain::graph::memory::{Memory, Vector};
 use waggle_domain::graph::transcript::Turn;
 
@@ -81,10 +81,9 @@ impl Document {
             kind: Some(memory.kind),
             confidence: memory.confidence,
             tags: memory
-                .tags
-                .iter()
-                .filter(|tag| !facts::is_fact(tag) && !tags::is_of_place(tag))
-                .cloned()
+                .stored_tags_without_facts()
+                .into_iter()
+                .filter(|tag| !tags::is_of_place(tag))
                 .chain(super::metadata_tags(&memory.metadata))
                 .chain([format!("{AUTHOR}{}", memory.author)])
                 .collect(),

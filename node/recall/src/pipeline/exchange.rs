@@ -148,7 +148,7 @@ fn source_terms(cx: &Context<'_>, turn: &Turn, memory: &Memory) -> BTreeSet<Stri
 pub fn was_corrected(rows: TenantRows<'_>, request: &Request, turn: &Turn) -> bool {
     let is_reworded = |memory: Memory| {
         let memory = rows.line(&memory).continuation().unwrap_or(memory);
-        if memory.text_version <= 1 || !memory.attributes().is_binding(memory.kind) {
+        if memory.text_version <= 1 || !memory.attributes.is_binding(memory.kind) {
             return false;
         }
         let present = Wording::of(&memory.content);

@@ -92,7 +92,7 @@ fn series_among(cx: &Context<'_>, hits: &[Hit]) -> BTreeMap<Series, Vec<Member>>
 }
 
 fn series_of(memory: &Memory) -> Option<Series> {
-    if memory.attributes().is_document() || is_extracted(memory) || memory.open_conflict_count > 0 {
+    if memory.attributes.is_document() || is_extracted(memory) || memory.open_conflict_count > 0 {
         return None;
     }
     let letters = String::from_iter(memory.content.chars().filter(|c| c.is_alphabetic()));

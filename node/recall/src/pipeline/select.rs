@@ -391,7 +391,7 @@ impl<'a> Page<'a> {
 
 /// All that a section says except its path. One that has ended or is in a conflict is shown for itself.
 fn copy_key(memory: &Memory) -> Option<[String; 4]> {
-    let attributes = memory.attributes();
+    let attributes = &memory.attributes;
     let path = attributes.document()?;
     let text = memory.content.strip_prefix(path)?;
     let status = attributes.page_status().unwrap_or_default();
@@ -416,7 +416,8 @@ pub(super) fn memory_hit(cx: &Context<'_>, mut memory: Memory, matches: bool) ->
         let known = versions.iter().position(|version| version.recorded_at <= by);
         versions.truncate(known.map_or(usize::MAX, |at| at + 1));
         if let Some(version) = versions.pop() {
-            (memory.label, memory.content, memory.tags) = (version.label, version.content, version.tags);
+            (memory.label, memory.content) = (version.label, version.content);
+            (memory.tags, memory.attributes, memory.facts) = (version.tags, version.attributes, version.facts);
             (memory.kind, memory.version) = (version.kind, version.version);
         }
     }

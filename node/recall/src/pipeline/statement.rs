@@ -92,10 +92,10 @@ impl Statement {
         };
         let undated = memory
             .as_ref()
-            .filter(|memory| at == Millis(0) && memory.attributes().is_document());
+            .filter(|memory| at == Millis(0) && memory.attributes.is_document());
         Some(Self {
             latest: undated.map_or(at, |section| section.recorded_at),
-            is_section: memory.as_ref().is_some_and(|memory| memory.attributes().is_document()),
+            is_section: memory.as_ref().is_some_and(|memory| memory.attributes.is_document()),
             speaker,
             metadata: memory.as_ref().map(CallerMetadata::of).unwrap_or_default(),
             is_reply: !is_users && memory.is_none(),

@@ -1,6 +1,7 @@
 //! Whether even the best hits are probably unrelated. The thresholds are measured for the built-in and the multilingual model only.
 
 use waggle_domain::base::id::Item;
+use waggle_domain::graph::attributes::Annotated;
 use waggle_domain::graph::memory::Vector;
 use waggle_language::text::{is_unspaced, word_terms};
 
@@ -48,7 +49,7 @@ fn shared_words(cx: &Context<'_>, item: Item) -> f32 {
     let text = match item {
         Item::Memory(id) => cx
             .memory(id)
-            .map(|memory| format!("{} {}", memory.content, memory.tags.join(" "))),
+            .map(|memory| format!("{} {}", memory.content, memory.stored_tags().join(" "))),
         Item::Turn(id) => cx.turn(id).map(|turn| turn.text),
     };
     let own = word_terms(&text.unwrap_or_default());

@@ -217,7 +217,7 @@ pub(super) fn plan(rows: TenantRows<'_>, policy: Policy, peer: &str) -> Vec<site
             let ids = rows.memories_of_project("", None, usize::MAX).into_iter();
             let is_teams = |memory: &Memory| {
                 let crosses = transit || site_of(&memory.author).is_none_or(|site| site == peer);
-                crosses && memory.attributes().audience("") == Audience::Team
+                crosses && memory.attributes.audience("") == Audience::Team
             };
             let lines = ids.filter_map(|(_, id)| rows.memory(id)).filter(is_teams).count() as u64;
             memories = memories.saturating_sub(lines);

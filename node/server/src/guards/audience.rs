@@ -71,7 +71,7 @@ pub(crate) async fn mark(call: &Call, mut command: TenantCommand) -> Result<Tena
 
 /// A job may store the same notes every night. Repeating one that end users read must not take it from them.
 fn is_read_by_end_users(rows: TenantRows<'_>, statement: Fingerprint, now: Millis) -> bool {
-    let is_read = |memory: &Memory| memory.state_at(now) != State::Closed && memory.attributes().reaches_end_users("");
+    let is_read = |memory: &Memory| memory.state_at(now) != State::Closed && memory.attributes.reaches_end_users("");
     !rows
         .newest_with_fingerprint("", Form::Exact, statement, 1, is_read)
         .is_empty()
@@ -85,24 +85,20 @@ fn mark_import(rows: TenantRows<'_>, mut command: TenantCommand, is_for_team: bo
         let Record::Memory(record) = record else { continue };
         let memory = &mut record.memory;
         let key = memory.scope.project_key();
-        if is_all_users(&key) && !memory.attributes().reaches_end_users(&key) && rows.memory(memory.id).is_none() {
-            memory
-                .tags
-                .extend(MemoryAttributes::default().for_all_users().to_tags());
+        if is_all_users(&key) && !memory.attributes.reaches_end_users(&key) && rows.memory(memory.id).is_none() {
+            memory.attributes.add(MemoryAttributes::default().for_all_users());
         }
         if !key.is_empty() {
             continue;
         }
         let is_unchanged = || {
             rows.memory(memory.id)
-                .is_some_and(|stored| stored.attributes().reaches_end_users("") && stored.content == memory.content)
+                .is_some_and(|stored| stored.attributes.reaches_end_users("") && stored.content == memory.content)
         };
         if is_for_team {
-            memory.tags.extend(MemoryAttributes::default().for_team().to_tags());
-        } else if memory.attributes().reaches_end_users("") && !is_unchanged() {
-            memory
-                .tags
-                .extend(MemoryAttributes::default().for_nobody_named().to_tags());
+            memory.attributes.add(MemoryAttributes::default().for_team());
+        } else if memory.attributes.reaches_end_users("") && !is_unchanged() {
+            memory.attributes.add(MemoryAttributes::default().for_nobody_named());
         }
     }
     command

@@ -102,8 +102,7 @@ async fn find<T: Send + 'static>(
 }
 
 fn of_pin(change: &Change<'_>) -> Option<String> {
-    let is_pinned =
-        |memory: &&Memory| memory.attributes().placement() == Placement::Pinned && !change.is_closed(memory);
+    let is_pinned = |memory: &&Memory| memory.attributes.placement() == Placement::Pinned && !change.is_closed(memory);
     let new = change.new.as_ref().filter(is_pinned);
     let Some(old) = change.old.as_ref().filter(is_pinned) else {
         return new.map(|_| {
@@ -129,7 +128,7 @@ fn of_retirement(change: &Change<'_>, call: &Call, is_update: bool) -> Option<St
             .conflict_between(change.rows.follow(old.superseded_by?), old.id)?;
         Some(call.is_own(&change.rows.link(link)?.resolution?.by?))
     };
-    let is_reopened = change.is_closed(old) && !change.is_closed(new) && old.attributes().is_binding(old.kind);
+    let is_reopened = change.is_closed(old) && !change.is_closed(new) && old.attributes.is_binding(old.kind);
     (is_reopened && !is_suggestion(change.rows, old) && (is_update || was_own() != Some(true))).then(|| {
         let handle = Handle::of(&old.id.bytes());
         format!("that would bring back the retired rule {handle}, so nothing was changed; ask the user whether it holds again")

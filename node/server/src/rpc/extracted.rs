@@ -68,7 +68,7 @@ pub(super) async fn select(
 }
 
 fn is_assistants(new: &NewMemory) -> bool {
-    MemoryAttributes::from_tags(&new.tags).has(Provenance::Assistant)
+    new.attributes().has(Provenance::Assistant)
 }
 
 /// Only clear cases go, because this is final; briefings are stricter. What ends or changes something always stays.
@@ -101,5 +101,5 @@ fn rating(new: &NewMemory) -> Rating {
 
 /// Whether a sentence of a prompt to a coding agent becomes a suggestion. One that ends an earlier decision always does.
 pub(super) fn is_suggested(new: &Draft) -> bool {
-    !new.statement.ends.is_empty() || may_be_rule(new.kind, &new.tags, &new.content)
+    !new.statement.ends.is_empty() || may_be_rule(new.kind, &MemoryAttributes::from_tags(&new.tags), &new.content)
 }

@@ -52,7 +52,7 @@ impl Folds {
                 ChangeKind::Created | ChangeKind::Updated | ChangeKind::Closed
             );
             let is_alike = (&change.author, &change.scope.project) == (&latest.author, &latest.scope.project);
-            let is_note = |memory: Memory| !is_extracted(&memory) && !memory.attributes().is_document();
+            let is_note = |memory: Memory| !is_extracted(&memory) && !memory.attributes.is_document();
             if is_shown && is_alike && (notes.len() >= READ_MAX || rows.memory(change.memory).is_some_and(is_note)) {
                 numbers.push(number);
                 notes.insert(change.memory);

@@ -283,7 +283,7 @@ pub(super) async fn handle(call: &Call, named: Vec<MemoryId>, reason: Reason) ->
 
 /// An agent cannot delete a pinned line.
 fn may_delete(access: &WriteAccess, memory: &Memory) -> bool {
-    access.require(&memory.scope.project).is_ok() && memory.attributes().placement() != Placement::Pinned
+    access.require(&memory.scope.project).is_ok() && memory.attributes.placement() != Placement::Pinned
 }
 
 /// Leaves only the hits that an agent of this caller could delete.

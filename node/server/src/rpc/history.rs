@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use waggle_domain::graph::attributes::extension;
+use waggle_domain::graph::attributes::Annotated;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{self, HistoryReply, HistoryRequest, Version};
@@ -129,7 +129,7 @@ fn current(memory: &Memory) -> Version {
         label: memory.label.clone(),
         content: memory.content.clone(),
         kind: u32::from(memory.kind.number()),
-        tags: extension::visible(&memory.tags),
+        tags: memory.visible_tags(),
         valid_from: memory.valid_from.0,
         valid_to: memory.valid_to.map(|at| at.0),
         superseded_by: memory.superseded_by.map(|id| id.bytes().to_vec()).unwrap_or_default(),
@@ -144,7 +144,7 @@ fn former(version: &waggle_domain::graph::memory::Version) -> Version {
         label: version.label.clone(),
         content: version.content.clone(),
         kind: u32::from(version.kind.number()),
-        tags: extension::visible(&version.tags),
+        tags: version.visible_tags(),
         valid_from: version.valid_from.0,
         valid_to: version.valid_to.map(|at| at.0),
         superseded_by: version.superseded_by.map(|id| id.bytes().to_vec()).unwrap_or_default(),

@@ -9,7 +9,7 @@ use waggle_domain::base::kind::Role;
 use waggle_domain::base::owner::person_of;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::attributes::{Audience, MemoryAttributes};
+use waggle_domain::graph::attributes::Audience;
 use waggle_domain::graph::memory::{Evidence, Memory, Vector};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::graph::transcript::storage::{ChangeTurns, TurnChange, TurnLink};
@@ -199,7 +199,7 @@ pub(super) fn period_of(turns: &[Turn]) -> Option<Range<Millis>> {
 /// Nothing connects a personal project with a shared one, or a conversation with what end users read.
 fn may_link(rule: &Memory, prompt: &Scope) -> bool {
     let project = rule.scope.project_key();
-    let is_teams = project.is_empty() && rule.attributes().audience(&project) == Audience::Team;
+    let is_teams = project.is_empty() && rule.attributes.audience(&project) == Audience::Team;
     project == prompt.project_key() || (is_teams && person_of(&prompt.project_key()).is_none())
 }
 
@@ -252,7 +252,7 @@ pub(super) async fn after_approval(approver: &Call, held: &Entry) {
     Arc::make_mut(&mut requester.rights.viewer).authors.clear();
     if let [new] = remember.memories.as_slice()
         && remember.turns.is_empty()
-        && MemoryAttributes::from_tags(&new.tags).is_binding(new.kind)
+        && new.attributes().is_binding(new.kind)
     {
         after_rule(&requester, &remember.scope, new.id, held.stamp.wall).await;
     }
@@ -262,7 +262,7 @@ async fn link(call: &Call, mut rule: Rule, prompts: &[Prompt], mut floor: f32) {
     if rule.vector.is_none() && !prompts.is_empty() {
         rule.vector = wait_for_vector(call, rule.memory.content.clone()).await;
     }
-    let is_fact = !rule.memory.attributes().is_binding(rule.memory.kind);
+    let is_fact = !rule.memory.attributes.is_binding(rule.memory.kind);
     if is_fact {
         floor = FACT_MIN;
     }

@@ -37,7 +37,7 @@ pub(super) fn statement_of(memory: &Memory, content: &str, observed_at: Millis) 
         author: &memory.author.0,
         observed_at,
     };
-    crate::plan::statement_of(&input, &memory.tags)
+    crate::plan::statement_of(&input, &memory.attributes)
 }
 
 /// For the text that remains of a memory after an erasure.

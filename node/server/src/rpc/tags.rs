@@ -1,7 +1,8 @@
 //! From the tags and attributes of a request to the list that is stored.
 
 use waggle_config::limits::{TAG_BYTES_MAX, TAGS_MAX};
-use waggle_domain::graph::attributes::{MemoryAttributes, extension, facts, tags};
+use waggle_domain::graph::attributes::{Annotated, MemoryAttributes, extension, tags};
+use waggle_domain::graph::memory::Memory;
 use waggle_domain::state::import::check;
 use waggle_proto::wire::TagList;
 
@@ -17,9 +18,9 @@ pub(super) fn of_new(given: Vec<String>, attributes: Option<TagList>) -> Result<
     Ok(own.iter().map(|tag| tags::of_caller(tag)).chain(attributes).collect())
 }
 
-/// The list that replaces `stored`.
+/// The list that replaces that of `memory`.
 pub(super) fn replacing(
-    stored: &[String],
+    memory: &Memory,
     given: Vec<String>,
     attributes: Option<TagList>,
 ) -> Result<Vec<String>, CallError> {
@@ -27,8 +28,8 @@ pub(super) fn replacing(
         Some(attributes) => apart(given, attributes).map(|(own, added)| (own, Some(added)))?,
         None => (given, None),
     };
-    let own = checked(own, &extension::visible(stored))?;
-    let all = tags::replaced(&facts::without(stored), &own, added.as_deref());
+    let own = checked(own, &memory.visible_tags())?;
+    let all = tags::replaced(&memory.stored_tags_without_facts(), &own, added.as_deref());
     if all.len() > check::TAGS_MAX {
         let why = format!("{} tags and attributes; at most {}", all.len(), check::TAGS_MAX);
         return Err(CallError::invalid("tags", why));

@@ -189,7 +189,7 @@ impl Asked {
             if change.kind != ChangeKind::Created && memory.as_ref().is_some_and(has_copy) {
                 continue;
             }
-            let is_in_run = as_activity && memory.as_ref().is_none_or(|memory| memory.attributes().is_document());
+            let is_in_run = as_activity && memory.as_ref().is_none_or(|memory| memory.attributes.is_document());
             if let Some(last) = items
                 .last_mut()
                 .filter(|last| is_in_run && last.count > 0 && last.folded_since.is_none())

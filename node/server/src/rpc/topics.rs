@@ -10,6 +10,7 @@ use waggle_domain::base::owner::{PersonId, person_of};
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::governance::permissions::Permissions;
+use waggle_domain::graph::attributes::Annotated;
 use waggle_domain::graph::memory::State;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::content_words::words_of;
@@ -161,9 +162,9 @@ fn found(engine: &Engine, shard: ShardId, rows: TenantRows<'_>, scope: &Scoped) 
             words.push(words_of(&format!("{}. {}", memory.label, memory.content)));
             seen.push(Seen {
                 id: memory.id,
+                tags: waggle_domain::graph::attributes::tags::listed(&memory.stored_tags()),
                 label: shortened(memory.label),
                 kind: memory.kind,
-                tags: waggle_domain::graph::attributes::tags::listed(&memory.tags),
                 links: memory.link_count,
             });
         },

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::attributes::MemoryAttributes;
-use waggle_domain::graph::attributes::facts::{self, LineFacts};
+use waggle_domain::graph::attributes::facts::LineFacts;
+use waggle_domain::graph::attributes::{Annotated, MemoryAttributes};
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::state::command::{ResolveConflict, TenantCommand, UpdateMemory};
 use waggle_domain::state::curation::is_extracted;
@@ -240,7 +240,7 @@ fn following_label(current: &Memory, content: &str) -> Option<String> {
     let is_statement = quoted.split(' ').count() >= STATEMENT_WORDS_MIN || quoted == first_line.trim_end_matches('.');
     let is_outdated = on_one_line(&current.content).starts_with(&quoted) && !on_one_line(content).starts_with(&quoted);
     let label = first_words(content);
-    (is_statement && is_outdated && !current.attributes().is_document() && !label.is_empty()).then_some(label)
+    (is_statement && is_outdated && !current.attributes.is_document() && !label.is_empty()).then_some(label)
 }
 
 async fn planned(
@@ -265,14 +265,14 @@ async fn planned(
             author: &call.principal.0,
             observed_at: now,
         };
-        statement = Some(plan::statement_of(&input, &current.tags));
+        statement = Some(plan::statement_of(&input, &current.attributes));
         let (draft, compared) = passages::for_write(call, label, content).await;
         (near, _) = near_to(call, &current.scope.project_key(), content, compared).await?;
         vector = Some(draft);
     }
     let mut tags = request
         .tags
-        .map(|list| super::tags::replacing(&current.tags, list.tags, request.attributes))
+        .map(|list| super::tags::replacing(&current, list.tags, request.attributes))
         .transpose()?;
     if call.is_for_team {
         if !current.scope.project_key().is_empty() {
@@ -282,7 +282,7 @@ async fn planned(
             ));
         }
         let audience = MemoryAttributes::default().for_team().to_tags();
-        tags.get_or_insert_with(|| facts::without(&current.tags))
+        tags.get_or_insert_with(|| current.stored_tags_without_facts())
             .extend(audience);
     }
     if let Some(tags) = &mut tags {

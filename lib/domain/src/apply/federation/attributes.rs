@@ -3,16 +3,12 @@
 use super::records::Records;
 use crate::base::id::MemoryId;
 use crate::federation::{FederationKey, Record, RecordKey, Value};
-use crate::graph::attributes::{extension, tags};
+use crate::graph::attributes::extension;
 use crate::graph::memory::Memory;
 use crate::state::federation_rows::FederationRow;
 
 fn has_audience(record: &Record) -> bool {
-    record
-        .heads
-        .iter()
-        .filter_map(|head| head.value.tags())
-        .any(tags::has_audience)
+    record.heads.iter().any(|head| head.value.has_audience())
 }
 
 impl Records<'_, '_> {
@@ -43,14 +39,16 @@ impl Records<'_, '_> {
                 continue;
             };
             let is_writers = head.id.site == sender;
-            let (Some(ours), Some(theirs)) = (head.value.tags_mut(), copy.value.tags()) else {
+            let theirs = copy.value.stored_tags();
+            let Some(annotated) = head.value.annotated_mut() else {
                 continue;
             };
+            let ours = annotated.stored_tags();
             if ours != theirs
-                && extension::visible(ours) == extension::visible(theirs)
-                && (is_writers || !extension::is_in(ours))
+                && extension::visible(&ours) == extension::visible(&theirs)
+                && (is_writers || !extension::is_in(&ours))
             {
-                *ours = theirs.to_vec();
+                annotated.set_stored_tags(theirs);
                 if head.value == copy.value {
                     head.mac = copy.mac;
                 }
@@ -68,9 +66,9 @@ impl Records<'_, '_> {
     fn hide_from_end_users(&mut self, key: RecordKey) {
         if let Some(mut memory) = key.memory().and_then(|id| self.tx.rows().memory(id))
             && memory.scope.project_key().is_empty()
-            && !tags::has_audience(&memory.tags)
+            && !memory.attributes.has_audience()
         {
-            tags::add_audience(&mut memory.tags);
+            memory.attributes.keep_from_end_users();
             self.offer_again(memory.id, None);
             self.tx.rewrite_memory(memory);
         }
@@ -85,8 +83,8 @@ impl Records<'_, '_> {
         let mut shown = [id, assembled.id]
             .into_iter()
             .filter_map(|id| self.tx.rows().memory(id));
-        if has_audience(text) || shown.any(|memory| tags::has_audience(&memory.tags)) {
-            tags::add_audience(&mut assembled.tags);
+        if has_audience(text) || shown.any(|memory| memory.attributes.has_audience()) {
+            assembled.attributes.keep_from_end_users();
         }
     }
 

@@ -10,6 +10,7 @@ use crate::base::id::{LinkId, MemoryId, Principal, derived_uuid};
 use crate::base::kind::{Modality, Relationship};
 use crate::base::time::Millis;
 use crate::federation::{Attributes, RecordKey, Value};
+use crate::graph::attributes::Annotated;
 use crate::graph::link::Link;
 use crate::graph::memory::Memory;
 use crate::graph::speaker;
@@ -111,7 +112,7 @@ impl Records<'_, '_> {
         }
         let projects = Projects::from([twin.scope.project_key()]);
         let mut merged = survivor.clone();
-        merged.tags = crate::apply::duplicates::merged(self.tx.format, &survivor.tags, &twin.tags);
+        crate::apply::duplicates::merge_annotations(self.tx.format, &mut merged, &twin.stored_tags());
         crate::apply::lines::absorbed(self.tx, &mut merged, twin);
         // One site's suggestion must not take the other's rule off the page.
         if self.tx.stores_facts() {

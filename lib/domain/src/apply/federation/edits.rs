@@ -55,7 +55,7 @@ impl Records<'_, '_> {
         let Some(edited) = rows.memory(id).filter(|memory| memory.is_replaced(self.tx.now)) else {
             return;
         };
-        if self.tx.format < FormatVersion::TENTH || edited.attributes().is_document() {
+        if self.tx.format < FormatVersion::TENTH || edited.attributes.is_document() {
             return;
         }
         let Some(successor) = edited.superseded_by.and_then(|id| rows.resolved(id)) else {

@@ -3,22 +3,22 @@
 use super::records::{Projects, Records};
 use crate::base::id::{MemoryId, Principal};
 use crate::federation::{Attributes, Record, RecordKey, Value, check_site_name, site_of};
-use crate::graph::attributes::facts::{self, LineFacts};
-use crate::graph::attributes::tags::PINNED;
+use crate::graph::attributes::facts::LineFacts;
+use crate::graph::attributes::{Attribute, Placement};
 use crate::graph::memory::Memory;
 
 impl Records<'_, '_> {
     /// Names a local writer as other sites see them. A sentence can go while the text stays, so the text's record never has it.
     pub(super) fn prepare_facts(&self, value: &mut Value) {
-        let tags = match value {
+        let facts = match value {
             Value::Memory(memory) => {
-                memory.tags.retain(|tag| !facts::is_sentence(tag));
-                &mut memory.tags
+                memory.facts.remove_sentence();
+                &mut memory.facts
             }
-            Value::Attributes(attributes) => &mut attributes.tags,
+            Value::Attributes(attributes) => &mut attributes.facts,
             _ => return,
         };
-        facts::qualify_writers(tags, &self.state.site);
+        facts.qualify_writers(&self.state.site);
     }
 
     /// Gives a memory that has a sentence the record of its attributes, unless it has one.
@@ -62,11 +62,11 @@ impl Records<'_, '_> {
         }
     }
 
-    /// Gives an assembled memory the facts and the pin that win among the tags of concurrent revisions, newest first.
-    pub(super) fn assign_facts(&self, memory: &mut Memory, of_text: LineFacts, revisions: &[Vec<String>]) {
+    /// Gives an assembled memory the facts and the pin that win among concurrent revisions, newest first.
+    pub(super) fn assign_facts(&self, memory: &mut Memory, of_text: LineFacts, revisions: &[Attributes]) {
         let mut all = Vec::new();
-        for tags in revisions {
-            all.push(LineFacts::read(tags, &memory.label, &memory.content));
+        for revision in revisions {
+            all.push(revision.facts.for_text(&memory.label, &memory.content));
         }
         let united = all.iter().cloned().reduce(LineFacts::united);
         let mut winner = united.unwrap_or_else(|| of_text.clone());
@@ -78,11 +78,11 @@ impl Records<'_, '_> {
             .iter()
             .zip(revisions)
             .filter(|(facts, _)| facts.pin_changed_at == winner.pin_changed_at);
-        if revisions.len() > 1 && !latest.any(|(_, tags)| tags.iter().any(|tag| tag == PINNED)) {
-            memory.tags.retain(|tag| tag != PINNED);
+        if revisions.len() > 1 && !latest.any(|(_, revision)| revision.attributes.placement() == Placement::Pinned) {
+            memory.attributes.remove(&Attribute::Pinned);
         }
         winner.store(memory);
-        facts::map_writer(&mut memory.tags, |writer| {
+        memory.facts.map_writers(|writer| {
             // A writer without a site would pass for somebody here.
             check_site_name(site_of(&writer)?).ok()?;
             let local = writer.0.strip_prefix(&format!("site:{}/", self.state.site));

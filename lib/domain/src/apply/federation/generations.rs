@@ -21,6 +21,7 @@ use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, Item, LinkId, MemoryId};
 use crate::base::removal_flag::RemovalFlag;
 use crate::federation::{FederationKey, Record, RecordKey, Value};
+use crate::graph::attributes::Annotated;
 use crate::graph::change::ChangeKind;
 use crate::graph::memory::{ChangeReason, Memory, Version};
 use crate::graph::removal::RemovedKind;
@@ -214,9 +215,11 @@ impl Records<'_, '_> {
                 Renewal::Edited(version) => self.forget_history(&old, version),
                 Renewal::Restored(mut versions, last) => {
                     // Without it, whoever made the last change here would count as the writer of what the peer brings back.
-                    let tags = self.tx.version_of(&old, ChangeReason::Import).tags;
-                    let differs =
-                        |last: &Version| (&last.label, &last.content, &last.tags) != (&old.label, &old.content, &tags);
+                    let present = self.tx.version_of(&old, ChangeReason::Import);
+                    let differs = |last: &Version| {
+                        (&last.label, &last.content, last.annotations())
+                            != (&old.label, &old.content, present.annotations())
+                    };
                     if let Some(last) = last.filter(|last| differs(last)) {
                         versions.insert(0, *last);
                         versions.truncate(Memory::VERSIONS_KEPT_MAX as usize);

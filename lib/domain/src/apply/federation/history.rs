@@ -6,6 +6,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::records::{Projects, Records};
 use crate::base::time::{Millis, Stamp};
 use crate::federation::{Attributes, Record, RecordKey, Revision, RevisionId, Validity, Value};
+use crate::graph::attributes::Annotated;
 use crate::graph::memory::{ChangeReason, Memory, Version};
 
 /// The newest versions that are read.
@@ -22,7 +23,7 @@ impl Records<'_, '_> {
         let has_no_history = states.is_empty() && memory.version > 1;
         states.push(self.tx.version_of(&memory, ChangeReason::Update));
         let text = changes(&states, |a, b| (&a.label, &a.content) != (&b.label, &b.content));
-        let attributes = changes(&states, |a, b| (a.kind, &a.tags) != (b.kind, &b.tags));
+        let attributes = changes(&states, |a, b| (a.kind, a.annotations()) != (b.kind, b.annotations()));
         let validity = changes(&states, |a, b| {
             (a.valid_from, a.valid_to, a.superseded_by) != (b.valid_from, b.valid_to, b.superseded_by)
         });
@@ -86,9 +87,10 @@ fn changes(states: &[Version], differs: impl Fn(&Version, &Version) -> bool) -> 
 /// Between revisions of one date, the higher version wins. The hash keeps different states from sharing an id.
 fn tie_break(memory: &Memory) -> u32 {
     let end = memory.valid_to.unwrap_or_default().0.to_string();
+    let stored = memory.stored_tags();
     let texts = [&memory.label, &memory.content, &memory.metadata, &end]
         .into_iter()
-        .chain(&memory.tags);
+        .chain(&stored);
     let hash = xxh3_64(texts.map(String::as_str).collect::<Vec<_>>().join("\0").as_bytes());
     RevisionId::BACKDATED | memory.version.min(0x3fff) << 16 | u32::from(hash as u16)
 }

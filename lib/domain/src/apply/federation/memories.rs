@@ -12,7 +12,7 @@ use crate::base::removal_flag::RemovalFlag;
 use crate::base::scope::namespace_of;
 use crate::base::time::Stamp;
 use crate::federation::{Attributes, Record, RecordKey, Revision, Value, site_of};
-use crate::graph::attributes::facts;
+use crate::graph::attributes::{Annotated, facts};
 use crate::graph::change::ChangeKind;
 use crate::graph::memory::{Alias, ChangeReason, Memory, Tombstone, VectorDraft};
 use crate::query::federation::wording;
@@ -187,10 +187,10 @@ impl Records<'_, '_> {
                 Value::Attributes(attributes) => Some(attributes),
                 _ => None,
             });
-        let attributes = Vec::from_iter(attributes);
-        let revisions = Vec::from_iter(attributes.iter().map(|one| one.tags.clone()));
-        if let Some(attributes) = attributes
-            .into_iter()
+        let revisions = Vec::from_iter(attributes);
+        if let Some(attributes) = revisions
+            .iter()
+            .cloned()
             .reduce(|newer, older| unite(self.tx.format, newer, older))
         {
             attributes.assign(&mut memory);
@@ -343,7 +343,7 @@ impl Records<'_, '_> {
 
 /// Concurrent changes of attributes: tags and aliases add up, and the newer one decides the rest.
 fn unite(format: FormatVersion, mut newer: Attributes, older: Attributes) -> Attributes {
-    newer.tags = united(format, &newer.tags, &older.tags);
+    newer.set_stored_tags(united(format, &newer.stored_tags(), &older.stored_tags()));
     for alias in older.aliases {
         if newer.aliases.len() < Memory::ALIASES_MAX && !newer.aliases.iter().any(|known| known.text == alias.text) {
             newer.aliases.push(alias);

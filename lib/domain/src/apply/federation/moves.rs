@@ -18,7 +18,6 @@ use crate::base::kind::Relationship;
 use crate::base::scope::Scope;
 use crate::federation::{Move, Record, RecordKey, RevisionId, Shipped, Validity, Value, site_of};
 use crate::graph::attributes::facts::LineFacts;
-use crate::graph::attributes::tags::is_of_place;
 use crate::graph::memory::{Memory, VectorDraft};
 use crate::graph::removal::RemovalKey;
 use crate::state::recovery::RemovalRow;
@@ -200,7 +199,7 @@ pub(super) fn store_correction(tx: &mut Transaction<'_>, text: Memory, moved: Me
     let mut facts = LineFacts::of(&correction).for_move();
     facts.writer = facts.writer.map(|_| correction.author.clone());
     facts.store(&mut correction);
-    correction.tags.retain(|tag| !is_of_place(tag));
+    correction.attributes.leave_page();
     let link = conflict_link(tx, Relationship::Contradicts, correction.id, note.id, String::new());
     enter(tx, &correction);
     tx.insert_memory(correction, &VectorDraft::Pending);

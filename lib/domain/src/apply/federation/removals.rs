@@ -236,7 +236,7 @@ impl Records<'_, '_> {
                     let is_cleaned = rows.has_flag(RemovalFlag::VersionErased(memory.id, removal.version));
                     let has_other_sources = removal.version > 1
                         || memory.updated_at > memory.recorded_at
-                        || memory.attributes().has(Provenance::Curated);
+                        || memory.attributes.has(Provenance::Curated);
                     names.cover(&memory.scope, &memory.author, memory.recorded_at)
                         || (has_other_sources && !is_cleaned && rows.last_erasure(SelectorKind::Name) >= removal.at)
                 }

@@ -7,6 +7,7 @@ use crate::apply::transaction::Transaction;
 use crate::apply::turn_rows;
 use crate::base::id::{EvidenceId, Item, MemoryId};
 use crate::base::removal_flag::RemovalFlag;
+use crate::graph::attributes::Annotated;
 use crate::graph::attributes::facts::LineFacts;
 use crate::graph::change::ChangeKind;
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Usage, Version};
@@ -201,8 +202,8 @@ fn keep_as_version(tx: &mut Transaction<'_>, there: &Memory, record: Option<&Mem
 }
 
 fn states_equal(a: &Version, b: &Version) -> bool {
-    (&a.label, &a.content, a.kind, &a.tags, a.valid_from, a.valid_to)
-        == (&b.label, &b.content, b.kind, &b.tags, b.valid_from, b.valid_to)
+    (&a.label, &a.content, a.kind, a.annotations(), a.valid_from, a.valid_to)
+        == (&b.label, &b.content, b.kind, b.annotations(), b.valid_from, b.valid_to)
 }
 
 fn unite_aliases(memory: &mut Memory, aliases: &[Alias]) {

@@ -90,7 +90,7 @@ fn after_loss(tx: &mut Transaction<'_>, of: MemoryId, lost: &Evidence) {
 
 fn after_change(tx: &mut Transaction<'_>, old: &Memory) {
     let Some(new) = tx.rows().memory(old.id) else { return };
-    if new.attributes().has(Provenance::Extracted) && is_revised(&new) {
+    if new.attributes.has(Provenance::Extracted) && is_revised(&new) {
         for evidence in evidence_of(tx, &new) {
             remove_clause(tx, new.id, &evidence);
         }

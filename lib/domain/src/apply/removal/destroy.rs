@@ -102,7 +102,7 @@ pub(in crate::apply) fn drop_copy(tx: &mut Transaction<'_>, id: MemoryId, erased
         memory.author == erased.author
             || erased.turn.is_none()
             || !memory.aliases.is_empty()
-            || memory.attributes().has(Provenance::Curated)
+            || memory.attributes.has(Provenance::Curated)
     };
     if let Some(memory) = tx.rows().in_trash(|trash| trash.memory(id)).filter(has_their_text) {
         drop_unclean(tx, &memory);

@@ -1,8 +1,7 @@
 //! The attributes that no released tag can express. Needs format 6.
 //!
-//! [`Memory`](crate::graph::memory::Memory) cannot gain a field. In memory, each is therefore an entry `\0key=value` of its `tags`,
-//! which no caller can write, and which versions, merges, erasure and the trash treat like any other. Rows, exports and peers
-//! get them apart from the tags, through [`split`] and [`join`]. A key that this release does not know is kept.
+//! In a stored list, each is an entry `\0key=value`, which no caller can write. Rows, exports and peers get the entries apart from
+//! the tags, through [`split`] and [`join`]. A key that this release does not know is kept.
 
 /// A caller's tag that is spelled like an attribute.
 pub(super) const OWN_TAG: &str = "tag";

@@ -1,39 +1,27 @@
 //! The facts about a line that format 7 stores when they change. Versions, counters and message IDs are local to a site, so
 //! nothing that is inferred from those is the same everywhere. Read them through `TenantRows::line`.
 //!
-//! They are entries of the [`extension`]. A site of format 6 keeps them without updating them, so each fact either names the
-//! text or the end that it belongs to, or is checked against its row.
+//! A memory keeps them as [`Facts`], and [`LineFacts`] are those that hold. The two differ because a site of format 6 keeps facts
+//! without updating them, and unites concurrent lists. So each fact either names the text or the end that it belongs to, or is
+//! checked against its row.
+
+mod spelling;
 
 use std::collections::BTreeSet;
 
-use super::extension;
+pub(super) use spelling::OWNER;
+pub(crate) use spelling::{format_time, from_letters, is_sentence, parse_time, to_letters};
+pub use spelling::{is_fact, remove, without};
+
+use super::{Annotated, extension};
 use crate::base::id::{MemoryId, Principal};
 use crate::base::statement::Fingerprint;
 use crate::base::time::Millis;
 use crate::graph::memory::Memory;
-use crate::graph::section::SectionLocation;
 
-const PREFIX: &str = "\0line_";
-/// A digest of the label and content to which the next four belong.
-const WORDING: &str = "line_wording";
-const SENTENCE: &str = "line_sentence";
-const WRITER: &str = "line_writer";
-pub(super) const OWNER: &str = "line_owner";
-const CONTINUED_IN: &str = "line_continued_in";
-const STATED_AT: &str = "line_stated_at";
-const STANDING: &str = "line_state";
-const DISMISSED_AT: &str = "line_dismissed_at";
-const PIN_CHANGED_AT: &str = "line_pin_changed_at";
-const COPY_OF: &str = "line_copy_of";
-const COPIED_WRITER: &str = "line_copied_writer";
-const COPIED_WORDING: &str = "line_copied_wording";
-const ALSO_FOR: &str = "line_also_for";
-const SHORTENED: &str = "line_shortened";
-const NOBODY: &str = "none";
 /// The most tags and entries that an import or a peer accepts.
 const ENTRIES_MAX: usize = 256;
-/// The longest value of an entry that they accept.
-const ENTRY_BYTES_MAX: usize = 1_024;
+
 /// The most lines that one memory stands for. A further one stays a line of its own.
 const ORIGINALS_MAX: usize = 64;
 
@@ -47,23 +35,8 @@ pub(crate) enum Standing {
     Confirmed,
 }
 
-impl Standing {
-    const fn word(self) -> &'static str {
-        match self {
-            Self::Suggested => "suggested",
-            Self::Said => "said",
-            Self::Confirmed => "confirmed",
-        }
-    }
-
-    fn parse(word: &str) -> Option<Self> {
-        let all = [Self::Suggested, Self::Said, Self::Confirmed];
-        all.into_iter().find(|standing| standing.word() == word)
-    }
-}
-
 /// Who may replace or end an imported memory by importing again.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Owner {
     /// The file with this digest of its name, which is its only source.
     File(String),
@@ -71,7 +44,156 @@ pub enum Owner {
     Nobody,
 }
 
-/// What one memory stores. An absent fact has never changed, or its row is older than format 7.
+/// One stored fact. The field of [`LineFacts`] with the same name says what it means.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Fact {
+    /// A digest of the label and content to which the next four belong.
+    Wording(String),
+    Sentence(String),
+    Writer(Principal),
+    Owner(Owner),
+    ContinuedIn(MemoryId),
+    CopyOf(MemoryId),
+    CopiedWriter(Principal),
+    CopiedWording(String),
+    AlsoFor(MemoryId),
+    Shortened,
+    StatedAt(Millis),
+    Standing(Standing),
+    DismissedAt(Millis),
+    PinChangedAt(Millis),
+    /// An entry that this release cannot read, as it is stored.
+    Unknown(String),
+}
+
+impl Fact {
+    /// What redaction and erasure search. A file or a peer can put any words where a digest belongs.
+    pub(super) fn text(&self) -> Option<&str> {
+        match self {
+            Self::Sentence(sentence) => Some(sentence),
+            Self::Wording(digest) | Self::CopiedWording(digest) => from_letters(digest).is_none().then_some(digest),
+            Self::Owner(Owner::File(file)) => (!is_digest(file)).then_some(file),
+            Self::Unknown(stored) => Some(extension::text(stored)),
+            Self::Writer(_)
+            | Self::Owner(Owner::Nobody)
+            | Self::ContinuedIn(_)
+            | Self::CopyOf(_)
+            | Self::CopiedWriter(_)
+            | Self::AlsoFor(_)
+            | Self::Shortened
+            | Self::StatedAt(_)
+            | Self::Standing(_)
+            | Self::DismissedAt(_)
+            | Self::PinChangedAt(_) => None,
+        }
+    }
+}
+
+/// The facts that a memory stores, also outdated ones.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct Facts(BTreeSet<Fact>);
+
+impl std::fmt::Debug for Facts {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl Facts {
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub fn clear(&mut self) {
+        self.0.clear();
+    }
+
+    pub(super) fn insert(&mut self, fact: Fact) {
+        self.0.insert(fact);
+    }
+
+    pub(super) fn iter(&self) -> impl ExactSizeIterator<Item = &Fact> {
+        self.0.iter()
+    }
+
+    /// Those that hold for a memory with this text.
+    pub(crate) fn for_text(&self, label: &str, content: &str) -> LineFacts {
+        let mut facts = LineFacts::default();
+        let mut wordings = Vec::new();
+        for fact in &self.0 {
+            match fact {
+                Fact::Wording(digest) => wordings.push(digest.as_str()),
+                Fact::Sentence(sentence) => facts.sentence = Some(sentence.clone()),
+                Fact::Writer(writer) => facts.writer = Some(writer.clone()),
+                Fact::Owner(_) if facts.owner.is_some() => facts.owner = Some(Owner::Nobody),
+                Fact::Owner(owner) => facts.owner = Some(owner.clone()),
+                Fact::ContinuedIn(id) => facts.continued_in = Some(*id),
+                Fact::CopyOf(id) => facts.copy_of = Some(*id),
+                Fact::CopiedWriter(writer) => facts.copied_writer = Some(writer.clone()),
+                Fact::CopiedWording(digest) => facts.copied_wording = Some(digest.clone()),
+                Fact::AlsoFor(id) => facts.also_for.extend([*id]),
+                Fact::Shortened => facts.is_shortened = true,
+                // The set is sorted, so the latest time and the highest standing come last.
+                Fact::StatedAt(at) => facts.stated_at = Some(*at),
+                Fact::Standing(standing) => facts.standing = Some(*standing),
+                Fact::DismissedAt(at) => facts.dismissed_at = Some(*at),
+                Fact::PinChangedAt(at) => facts.pin_changed_at = Some(*at),
+                Fact::Unknown(_) => {}
+            }
+        }
+        if facts.is_shortened {
+            facts.sentence = None;
+        }
+        if wordings.is_empty() {
+            // A node of format 6 stored the owner as a later gateway gave it.
+            facts.owner.take_if(|owner| *owner != Owner::Nobody);
+            facts.lapse();
+        } else if wordings != [wording(label, content)] {
+            facts.lapse();
+        }
+        facts
+    }
+
+    pub(crate) fn has_sentence(&self) -> bool {
+        self.0.iter().any(|fact| matches!(fact, Fact::Sentence(_)))
+    }
+
+    pub(crate) fn remove_sentence(&mut self) {
+        self.0.retain(|fact| !matches!(fact, Fact::Sentence(_)));
+    }
+
+    /// Who is named as the writer of the present words.
+    pub(crate) fn writers(&self) -> Vec<Principal> {
+        let mut writers = Vec::new();
+        for fact in &self.0 {
+            if let Fact::Writer(writer) = fact {
+                writers.push(writer.clone());
+            }
+        }
+        writers
+    }
+
+    /// Names local writers as other sites see them.
+    pub(crate) fn qualify_writers(&mut self, site: &str) {
+        self.map_writers(|writer| match writer.0.starts_with("site:") {
+            true => Some(writer),
+            false => Some(Principal(format!("site:{site}/{writer}"))),
+        });
+    }
+
+    /// Replaces or removes the writers, also those of copied words.
+    pub(crate) fn map_writers(&mut self, map: impl Fn(Principal) -> Option<Principal>) {
+        for fact in std::mem::take(&mut self.0) {
+            self.0.extend(match fact {
+                Fact::Writer(writer) => map(writer).map(Fact::Writer),
+                Fact::CopiedWriter(writer) => map(writer).map(Fact::CopiedWriter),
+                other => Some(other),
+            });
+        }
+    }
+}
+
+/// The facts that hold for one memory. An absent fact has never changed, or its row is older than format 7.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LineFacts {
     /// The sentence of which a confirmed suggestion is a clause.
@@ -102,7 +224,7 @@ pub struct LineFacts {
 impl LineFacts {
     /// Those that still hold for a memory's text.
     pub fn of(memory: &Memory) -> Self {
-        Self::read(&memory.tags, &memory.label, &memory.content)
+        memory.facts.for_text(&memory.label, &memory.content)
     }
 
     /// Those that a memory takes to another project. The others refer to memories or a file of the one that it leaves.
@@ -115,54 +237,6 @@ impl LineFacts {
             also_for: BTreeSet::new(),
             ..self
         }
-    }
-
-    pub(crate) fn read(tags: &[String], label: &str, content: &str) -> Self {
-        let mut facts = Self::default();
-        let mut wordings = Vec::new();
-        // A site of format 6 unites concurrent lists, so a key can have several values.
-        for (key, value) in tags.iter().filter_map(|tag| extension::parse(tag)) {
-            match key {
-                WORDING => wordings.push(value),
-                SENTENCE => facts.sentence = Some(value.to_owned()),
-                WRITER => facts.writer = Some(parse_writer(value)),
-                OWNER if value == NOBODY || facts.owner.is_some() => facts.owner = Some(Owner::Nobody),
-                OWNER => facts.owner = Some(Owner::File(value.to_owned())),
-                CONTINUED_IN => facts.continued_in = value.parse().ok(),
-                COPY_OF => facts.copy_of = value.parse().ok(),
-                COPIED_WRITER => facts.copied_writer = Some(parse_writer(value)),
-                COPIED_WORDING => facts.copied_wording = Some(value.to_owned()),
-                ALSO_FOR => facts.also_for.extend(value.parse::<MemoryId>()),
-                SHORTENED => facts.is_shortened = true,
-                STATED_AT => facts.stated_at = facts.stated_at.max(parse_time(value)),
-                STANDING => facts.standing = facts.standing.max(Standing::parse(value)),
-                DISMISSED_AT => facts.dismissed_at = facts.dismissed_at.max(parse_time(value)),
-                PIN_CHANGED_AT => facts.pin_changed_at = facts.pin_changed_at.max(parse_time(value)),
-                _ => {}
-            }
-        }
-        facts.sentence.take_if(|_| facts.is_shortened);
-        if wordings.is_empty() {
-            // A node of format 6 stored the owner as a later gateway gave it.
-            facts.owner.take_if(|owner| *owner != Owner::Nobody);
-            facts.lapse();
-        } else if wordings != [wording(label, content)] {
-            facts.lapse();
-        }
-        facts
-    }
-
-    /// Removes the entries of facts from a caller's attributes. Only an import's claim to own its memory counts.
-    pub fn take_from_caller(tags: &mut Vec<String>) -> Self {
-        let mut facts = Self::default();
-        for entry in tags.extract_if(.., |tag| is_fact(tag)) {
-            if let Some((OWNER, file)) = extension::parse(&entry)
-                && is_digest(file)
-            {
-                facts.owner = Some(Owner::File(file.to_owned()));
-            }
-        }
-        facts
     }
 
     /// Those with which a copy of this line is asked for.
@@ -204,50 +278,34 @@ impl LineFacts {
         }
     }
 
-    /// Their stored form for a memory with this text.
-    pub fn entries(&self, label: &str, content: &str) -> Vec<String> {
-        let mut pairs = vec![
-            (SENTENCE, self.sentence.clone()),
-            (WRITER, self.writer.as_ref().map(format_writer)),
-            (CONTINUED_IN, self.continued_in.map(|id| id.to_string())),
-        ];
-        if let Some(Owner::File(file)) = &self.owner {
-            pairs.push((OWNER, Some(file.clone())));
+    /// What a memory with this text stores.
+    fn to_facts(&self, label: &str, content: &str) -> Facts {
+        let mut all = BTreeSet::new();
+        all.extend(self.sentence.clone().map(Fact::Sentence));
+        all.extend(self.writer.clone().map(Fact::Writer));
+        all.extend(self.continued_in.map(Fact::ContinuedIn));
+        if !all.is_empty() || matches!(self.owner, Some(Owner::File(_))) {
+            all.insert(Fact::Wording(wording(label, content)));
         }
-        if pairs.iter().any(|(_, value)| value.is_some()) {
-            pairs.push((WORDING, Some(wording(label, content))));
-        }
-        if self.owner == Some(Owner::Nobody) {
-            pairs.push((OWNER, Some(NOBODY.to_owned())));
-        }
-        pairs.extend(self.also_for.iter().map(|id| (ALSO_FOR, Some(id.to_string()))));
-        pairs.extend([
-            (COPIED_WRITER, self.copied_writer.as_ref().map(format_writer)),
-            (COPIED_WORDING, self.copied_wording.clone()),
-            (SHORTENED, self.is_shortened.then(|| true.to_string())),
-            (COPY_OF, self.copy_of.map(|id| id.to_string())),
-            (STANDING, self.standing.map(|standing| standing.word().to_owned())),
-            (STATED_AT, self.stated_at.map(format_time)),
-            (DISMISSED_AT, self.dismissed_at.map(format_time)),
-            (PIN_CHANGED_AT, self.pin_changed_at.map(format_time)),
-        ]);
-        let present = pairs
-            .into_iter()
-            .filter_map(|(key, value)| Some(extension::entry(key, &value?)));
-        present.collect()
+        all.extend(self.owner.clone().map(Fact::Owner));
+        all.extend(self.also_for.iter().copied().map(Fact::AlsoFor));
+        all.extend(self.copied_writer.clone().map(Fact::CopiedWriter));
+        all.extend(self.copied_wording.clone().map(Fact::CopiedWording));
+        all.extend(self.is_shortened.then_some(Fact::Shortened));
+        all.extend(self.copy_of.map(Fact::CopyOf));
+        all.extend(self.standing.map(Fact::Standing));
+        all.extend(self.stated_at.map(Fact::StatedAt));
+        all.extend(self.dismissed_at.map(Fact::DismissedAt));
+        all.extend(self.pin_changed_at.map(Fact::PinChangedAt));
+        Facts(all)
     }
 
     /// Replaces those of a memory. One whose tags leave no room is read like an older row.
     pub fn store(&self, memory: &mut Memory) {
-        remove(&mut memory.tags);
-        let stored = Self {
-            copied_wording: None,
-            ..self.clone()
-        };
-        let entries = stored.entries(&memory.label, &memory.content);
-        if !entries.is_empty() && memory.tags.len() + entries.len() <= ENTRIES_MAX {
-            memory.tags.extend(entries);
-            memory.tags.sort();
+        memory.facts = self.to_facts(&memory.label, &memory.content);
+        memory.facts.0.retain(|fact| !matches!(fact, Fact::CopiedWording(_)));
+        if memory.annotation_count() > ENTRIES_MAX {
+            memory.facts.clear();
         }
     }
 
@@ -285,137 +343,23 @@ fn wording(label: &str, content: &str) -> String {
     to_letters(Fingerprint::of("wording", &format!("{label}\0{content}")).0)
 }
 
-/// Numbers are written with the letters `a` to `p` as hexadecimal digits. A site of format 6 searches every entry as if a user
-/// had written it, and its rules for card or telephone numbers must not match.
-pub(crate) fn to_letters(number: u64) -> String {
-    let digits = (0..16).rev().map(|place| ((number >> (4 * place)) & 0xf) as u8);
-    digits.map(|digit| char::from(b'a' + digit)).collect()
-}
-
-pub(crate) fn from_letters(text: &str) -> Option<u64> {
-    if text.len() != 16 || !text.bytes().all(|letter| (b'a'..=b'p').contains(&letter)) {
-        return None;
-    }
-    Some(
-        text.bytes()
-            .fold(0, |number, letter| (number << 4) | u64::from(letter - b'a')),
-    )
-}
-
-/// In those letters too, because a site of format 6 takes `key:` and an ID for a password, and then refuses to export.
-fn format_writer(writer: &Principal) -> String {
-    if 2 * writer.0.len() > ENTRY_BYTES_MAX {
-        return writer.0.clone();
-    }
-    let digits = writer.0.bytes().flat_map(|byte| [byte >> 4, byte & 0xf]);
-    digits.map(|digit| char::from(b'a' + digit)).collect()
-}
-
-/// A name whose letters would not fit in a tag is stored plainly.
-fn parse_writer(text: &str) -> Principal {
-    let mut bytes = Vec::new();
-    for pair in text.as_bytes().chunks(2) {
-        let &[high @ b'a'..=b'p', low @ b'a'..=b'p'] = pair else {
-            return Principal(text.to_owned());
-        };
-        bytes.push(((high - b'a') << 4) | (low - b'a'));
-    }
-    Principal(String::from_utf8_lossy(&bytes).into_owned())
-}
-
-pub(crate) fn format_time(at: Millis) -> String {
-    to_letters(at.0.cast_unsigned())
-}
-
-pub(crate) fn parse_time(text: &str) -> Option<Millis> {
-    // Year 1 to year 9999, like every other time.
-    let millis = from_letters(text)?.cast_signed();
-    (-62_135_596_800_000..=253_402_300_799_999)
-        .contains(&millis)
-        .then_some(Millis(millis))
-}
-
 fn is_digest(text: &str) -> bool {
     text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
-/// Whether an element of a memory's tags stores a fact.
-pub fn is_fact(stored: &str) -> bool {
-    stored.starts_with(PREFIX)
-}
-
-pub(crate) fn is_sentence(stored: &str) -> bool {
-    matches!(extension::parse(stored), Some((SENTENCE, _)))
-}
-
-/// Whether an entry holds an ID, a time or a fixed word. Redaction and an erasure by text pass over those, as over an author.
-pub fn is_bookkeeping(stored: &str) -> bool {
-    match extension::parse(stored) {
-        Some((WORDING | COPIED_WORDING | STATED_AT | DISMISSED_AT | PIN_CHANGED_AT, value)) => {
-            from_letters(value).is_some()
-        }
-        Some((CONTINUED_IN | COPY_OF | ALSO_FOR, value)) => value.parse::<MemoryId>().is_ok(),
-        Some((OWNER, value)) => value == NOBODY || is_digest(value),
-        Some((super::SECTION, value)) => SectionLocation::parse(value).is_some(),
-        Some((STANDING, value)) => Standing::parse(value).is_some(),
-        Some((WRITER | COPIED_WRITER, _) | (SHORTENED, "true")) => true,
-        _ => false,
-    }
-}
-
-/// Removes the facts from a list of tags.
-pub fn remove(tags: &mut Vec<String>) {
-    tags.retain(|tag| !is_fact(tag));
-}
-
-/// A list of tags without the facts.
-pub fn without(tags: &[String]) -> Vec<String> {
-    tags.iter().filter(|tag| !is_fact(tag)).cloned().collect()
-}
-
-/// Whether two states of a memory differ in nothing else.
+/// Whether two states of a memory differ in nothing but their facts.
 pub(crate) fn are_only_difference(one: &Memory, other: &Memory) -> bool {
-    let bare = |memory: &Memory| Memory {
-        tags: without(&memory.tags),
-        ..memory.clone()
+    let with_same_facts = Memory {
+        facts: other.facts.clone(),
+        ..one.clone()
     };
-    bare(one) == bare(other)
-}
-
-/// The writers that a list of tags names.
-pub(crate) fn writers(tags: &[String]) -> Vec<Principal> {
-    let entries = tags.iter().filter_map(|tag| extension::parse(tag));
-    entries
-        .filter(|(key, _)| *key == WRITER)
-        .map(|(_, writer)| parse_writer(writer))
-        .collect()
-}
-
-/// Names local writers as other sites see them.
-pub(crate) fn qualify_writers(tags: &mut Vec<String>, site: &str) {
-    map_writer(tags, |writer| match writer.0.starts_with("site:") {
-        true => Some(writer),
-        false => Some(Principal(format!("site:{site}/{writer}"))),
-    });
-}
-
-/// Replaces or removes the writers in a list of tags.
-pub(crate) fn map_writer(tags: &mut Vec<String>, map: impl Fn(Principal) -> Option<Principal>) {
-    tags.retain_mut(|tag| {
-        let Some((key @ (WRITER | COPIED_WRITER), writer)) = extension::parse(tag) else {
-            return true;
-        };
-        let Some(mapped) = map(parse_writer(writer)) else {
-            return false;
-        };
-        *tag = extension::entry(key, &format_writer(&mapped));
-        true
-    });
+    with_same_facts == *other
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::graph::attributes::is_bookkeeping;
 
     fn full() -> LineFacts {
         LineFacts {
@@ -445,7 +389,7 @@ mod tests {
                 .all(|entry| is_fact(entry) && is_bookkeeping(entry) != is_sentence(entry))
         );
         assert!(!entries.concat().contains("key:"));
-        assert!(!is_bookkeeping(&extension::entry(STATED_AT, "a password")));
+        assert!(!is_bookkeeping(&extension::entry("line_stated_at", "a password")));
     }
 
     #[test]

@@ -1,15 +1,23 @@
-//! The tags in which attributes are stored. No other module spells them, which a tidy test checks. Apply reads them, so what this
-//! module says of a tag cannot change within a released format.
+//! How a stored list spells attributes, and the rules that commands follow on such a list. No other module spells an attribute,
+//! which a tidy test checks. Apply reads the lists, so what this module says of one cannot change within a released format.
 //!
 //! From format 6, a caller's tag with such a spelling is stored in the [`extension`], so that it is never taken for an attribute.
 
 use super::extension::{self, OWN_TAG};
-use super::{
-    AUDIENCE, Category, DOCUMENT, FOLDER, MemoryAttributes, NARROWING, PAGE_STATUS, Placement, Provenance, SECTION,
-    SOURCE, facts,
-};
+use super::{Attribute, Category, MemoryAttributes, Placement, Provenance, facts};
 use crate::base::format::FormatVersion;
 use crate::base::kind::Role;
+
+const FOLDER: &str = "folder";
+const BRANCH: &str = "branch";
+const AUDIENCE: &str = "audience";
+const DOCUMENT: &str = "document";
+const SECTION: &str = "section";
+const SOURCE: &str = "source";
+const PAGE_STATUS: &str = "page_status";
+const LOCAL_TIME: &str = "local_time";
+/// A merge keeps one of these only if both memories have it. It keeps an audience, so that no repetition opens a text to others.
+const NARROWING: [&str; 2] = [FOLDER, BRANCH];
 
 /// Extraction's second tag of [`Category::Rule`], for what something needs.
 pub const REQUIREMENT: &str = "requirement";
@@ -91,44 +99,90 @@ impl Category {
     }
 }
 
+impl Attribute {
+    /// `None` for an element of a stored list that is a plain tag.
+    pub(super) fn parse(stored: &str) -> Option<Self> {
+        if let Some(provenance) = Provenance::from_tag(stored) {
+            return Some(Self::Origin(provenance));
+        }
+        let Some((key, value)) = extension::parse(stored) else {
+            return match stored {
+                REQUIREMENT => Some(Self::Requirement),
+                PINNED => Some(Self::Pinned),
+                DEMOTED => Some(Self::Demoted),
+                NEGATED => Some(Self::Negated),
+                _ if is_of_sentence(stored) || speaker(stored).is_some() => Some(Self::Reading(stored.to_owned())),
+                _ => Category::from_tag(stored).map(Self::Category),
+            };
+        };
+        let value = value.to_owned();
+        Some(match key {
+            AUDIENCE => Self::Audience(value),
+            BRANCH => Self::Branch(value),
+            DOCUMENT => Self::Document(value),
+            FOLDER => Self::Folder(value),
+            LOCAL_TIME => Self::LocalTime(value),
+            facts::OWNER => Self::OwnedBy(value),
+            PAGE_STATUS => Self::PageStatus(value),
+            SECTION => Self::Section(value),
+            SOURCE => Self::Source(value),
+            _ => Self::Unknown(stored.to_owned()),
+        })
+    }
+
+    /// The spelling of an attribute without a value.
+    pub(super) const fn word(&self) -> Option<&'static str> {
+        match self {
+            Self::Origin(provenance) => Some(provenance.tag()),
+            Self::Category(category) => Some(category.tag()),
+            Self::Requirement => Some(REQUIREMENT),
+            Self::Pinned => Some(PINNED),
+            Self::Demoted => Some(DEMOTED),
+            Self::Negated => Some(NEGATED),
+            _ => None,
+        }
+    }
+
+    pub(super) fn spelling(&self) -> String {
+        match self {
+            Self::Audience(value) => extension::entry(AUDIENCE, value),
+            Self::Branch(value) => extension::entry(BRANCH, value),
+            Self::Document(value) => extension::entry(DOCUMENT, value),
+            Self::Folder(value) => extension::entry(FOLDER, value),
+            Self::LocalTime(value) => extension::entry(LOCAL_TIME, value),
+            Self::OwnedBy(value) => extension::entry(facts::OWNER, value),
+            Self::PageStatus(value) => extension::entry(PAGE_STATUS, value),
+            Self::Section(value) => extension::entry(SECTION, value),
+            Self::Source(value) => extension::entry(SOURCE, value),
+            Self::Reading(stored) | Self::Unknown(stored) => stored.clone(),
+            Self::Origin(_) | Self::Category(_) | Self::Requirement | Self::Pinned | Self::Demoted | Self::Negated => {
+                self.word().unwrap_or_default().to_owned()
+            }
+        }
+    }
+}
+
 impl MemoryAttributes {
-    /// Derives the attributes from a memory's tags.
-    pub fn from_tags(tags: &[String]) -> Self {
+    /// Those that the stored list of a request, a command or a reply states. Extraction's notes on a sentence are left out.
+    pub fn from_tags(stored: &[String]) -> Self {
         let mut all = Self::default();
-        for tag in tags {
-            all.provenance |= Provenance::from_tag(tag).map_or(0, |it| 1 << it as u32);
-            all.categories |= Category::from_tag(tag).map_or(0, |it| 1 << it as u32);
-            match (tag.as_str(), all.placement) {
-                (PINNED, _) => all.placement = Placement::Pinned,
-                (DEMOTED, Placement::Ranked) => all.placement = Placement::Demoted,
-                _ => {}
+        for one in stored {
+            match Attribute::parse(one) {
+                Some(Attribute::Requirement) => all.insert(Attribute::Category(Category::Rule)),
+                Some(Attribute::Negated | Attribute::Reading(_)) | None => {}
+                Some(Attribute::Unknown(_)) if facts::is_fact(one) || key_of(one) == Some(OWN_TAG) => {}
+                Some(attribute) => all.insert(attribute),
             }
-            if let Some((key, value)) = extension::parse(tag)
-                && key != OWN_TAG
-                && (key == facts::OWNER || !facts::is_fact(tag))
-                && Provenance::from_tag(tag).is_none()
-            {
-                all = all.extended(key, value);
-            }
+        }
+        if all.placement() == Placement::Pinned {
+            all.remove(&Attribute::Demoted);
         }
         all
     }
 
-    /// The reverse of [`Self::from_tags`].
+    /// Their elements of the stored list of a request or a command.
     pub fn to_tags(&self) -> Vec<String> {
-        let provenance = Provenance::ALL.into_iter().filter(|it| self.has(*it));
-        let categories = Category::ALL.into_iter().filter(|it| self.is(*it));
-        let placement = match self.placement {
-            Placement::Ranked => None,
-            Placement::Pinned => Some(PINNED),
-            Placement::Demoted => Some(DEMOTED),
-        };
-        let spelled = provenance
-            .map(Provenance::tag)
-            .chain(categories.map(Category::tag))
-            .chain(placement);
-        let entries = self.extension.iter().map(|(key, value)| extension::entry(key, value));
-        spelled.map(str::to_owned).chain(entries).collect()
+        self.iter().map(Attribute::spelling).collect()
     }
 }
 
@@ -152,19 +206,6 @@ pub(crate) fn is_neutral(tag: &str) -> bool {
         || Category::from_tag(tag).is_some()
         || [PINNED, DEMOTED, NEGATED].contains(&tag)
         || extension::parse(tag).is_some_and(|(key, _)| key == AUDIENCE)
-}
-
-/// Whether a memory without a project is kept from end users.
-pub(crate) fn has_audience(stored: &[String]) -> bool {
-    stored.iter().any(|tag| key_of(tag) == Some(AUDIENCE))
-}
-
-/// Keeps a memory without a project from end users.
-pub(crate) fn add_audience(stored: &mut Vec<String>) {
-    if !has_audience(stored) {
-        stored.push(extension::entry(AUDIENCE, super::TEAM));
-        stored.sort();
-    }
 }
 
 /// Whether an entry ties a memory to a page that imports keep up to date.
@@ -236,6 +277,12 @@ pub fn of_caller(tag: &str) -> String {
     } else {
         tag.to_owned()
     }
+}
+
+/// The caller's tag that [`of_caller`] has made this entry of.
+pub(super) fn unescaped(stored: &str) -> Option<&str> {
+    let (key, tag) = extension::parse(stored)?;
+    (key == OWN_TAG && is_reserved(tag) && tag != PINNED).then_some(tag)
 }
 
 /// Divides a stored list into the caller's tags, as they were given, and the tags and entries of attributes.

@@ -14,9 +14,10 @@ use crate::base::time::Millis;
 use crate::governance::erasure::{Contribution, ErasedEdits};
 use crate::graph::attributes::facts::{self, LineFacts, Standing};
 use crate::graph::attributes::tags::is_neutral;
+use crate::graph::attributes::{Annotated, Attribute, Provenance};
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Version};
 use crate::query::ownership::{Act, Source, Sources, conflict_copy};
-use crate::state::curation::{NOTE, TAG};
+use crate::state::curation::NOTE;
 use crate::state::tables::typed::TenantRows;
 
 /// Stands for the erased author in the versions that remain.
@@ -38,16 +39,17 @@ pub(crate) struct Remainder {
 struct Fields {
     label: String,
     content: String,
+    /// The stored list, because a change adds and removes tags and attributes alike.
     tags: BTreeSet<String>,
     validity: (Millis, Option<Millis>),
 }
 
 impl Fields {
-    fn new(label: &str, content: &str, tags: &[String], validity: (Millis, Option<Millis>)) -> Self {
+    fn new(label: &str, content: &str, annotated: &dyn Annotated, validity: (Millis, Option<Millis>)) -> Self {
         Self {
             label: label.to_owned(),
             content: content.to_owned(),
-            tags: tags.iter().cloned().collect(),
+            tags: annotated.stored_tags().into_iter().collect(),
             validity,
         }
     }
@@ -96,11 +98,12 @@ pub(super) fn is_own_change(sources: &Sources, version: &Version, is_author: &dy
 fn adds_text(sources: &Sources, version: &Version) -> bool {
     let memory = &sources.memory;
     let next = sources.versions.iter().find(|next| next.version > version.version);
-    let (label, content, tags) = next.map_or((&memory.label, &memory.content, &memory.tags), |next| {
-        (&next.label, &next.content, &next.tags)
-    });
-    let is_new =
-        |tag: &String| !(version.tags.contains(tag) || is_neutral(tag) || (sources.has_facts && facts::is_fact(tag)));
+    let (label, content, tags) = match next {
+        Some(next) => (&next.label, &next.content, next.stored_tags()),
+        None => (&memory.label, &memory.content, memory.stored_tags()),
+    };
+    let known = version.stored_tags();
+    let is_new = |tag: &String| !(known.contains(tag) || is_neutral(tag) || (sources.has_facts && facts::is_fact(tag)));
     (label, content) != (&version.label, &version.content) || tags.iter().any(is_new)
 }
 
@@ -144,18 +147,18 @@ fn remainder(
         sources.versions.clone(),
     );
     if sources.has_facts {
-        facts::remove(&mut memory.tags);
-        versions.iter_mut().for_each(|version| facts::remove(&mut version.tags));
+        memory.facts.clear();
+        versions.iter_mut().for_each(|version| version.facts.clear());
     }
     let current = Fields::new(
         &memory.label,
         &memory.content,
-        &memory.tags,
+        &memory,
         (memory.valid_from, memory.valid_to),
     );
     let earlier = versions
         .iter()
-        .map(|one| Fields::new(&one.label, &one.content, &one.tags, (one.valid_from, one.valid_to)));
+        .map(|one| Fields::new(&one.label, &one.content, one, (one.valid_from, one.valid_to)));
     let states: Vec<Fields> = earlier.chain([current]).collect();
     let is_erased: Vec<bool> = versions
         .iter()
@@ -203,20 +206,24 @@ fn remainder(
         |source: &&Source| (!is_note || source.evidence.turn.is_none()) && split.wording(source, "") == wording;
     let heir = heir.into_iter().chain(split.support()).find(gave_wording).or(heir);
     if let Some(last) = clean.pop() {
+        let stored;
         (
             memory.label,
             memory.content,
-            memory.tags,
+            stored,
             (memory.valid_from, memory.valid_to),
         ) = last.complete(&wording);
+        memory.set_stored_tags(stored);
     }
     for ((version, state), is_erased) in versions.iter_mut().zip(clean).zip(&is_erased) {
+        let stored;
         (
             version.label,
             version.content,
-            version.tags,
+            stored,
             (version.valid_from, version.valid_to),
         ) = state.complete(&wording);
+        version.set_stored_tags(stored);
         if *is_erased {
             (version.replaced_by, version.note) = (Principal(NOBODY.to_owned()), String::new());
         }
@@ -228,7 +235,7 @@ fn remainder(
         (memory.author, memory.source_prompt) = (heir.author.clone(), String::new());
         (memory.scope.session_id, memory.scope.agent_id) = (heir.scope.session_id.clone(), heir.scope.agent_id.clone());
         // Its words are the heir's own now.
-        memory.tags.retain(|tag| tag != TAG);
+        memory.attributes.remove(&Attribute::Origin(Provenance::Curated));
     }
 
     let is_kept = |text: &str| memory.content == text || versions.iter().any(|version| version.content == text);
@@ -259,7 +266,7 @@ fn remainder(
 
 /// The facts that owe nothing to the contribution. Readers infer the others from what is left.
 fn remaining_facts(sources: &Sources, erased: &Contribution, left: &Memory) -> LineFacts {
-    let mut facts = LineFacts::read(&sources.memory.tags, &left.label, &left.content);
+    let mut facts = sources.memory.facts.for_text(&left.label, &left.content);
     facts.writer.take_if(|writer| erased.edits.authors.contains(writer));
     facts.copied_writer.take_if(|_| erased.is_origin);
     let mut loses_sentence = erased.is_origin || left.content != sources.memory.content;

@@ -50,11 +50,11 @@ pub(super) fn quotes(rows: TenantRows<'_>, literal: &Literal, evidence: &Evidenc
 pub(super) fn is_made_from(literal: &Literal, memory: &Memory, evidence: &[Evidence], quoting: &[&Evidence]) -> bool {
     // The text that was decomposed is not stored, so its pieces are all there is to go by.
     let is_piece = |evidence: &Evidence| evidence.turn.is_none() && is_fragment(literal, &evidence.text);
-    if memory.attributes().has(Provenance::Decomposed) && !evidence.is_empty() && evidence.iter().all(is_piece) {
+    if memory.attributes.has(Provenance::Decomposed) && !evidence.is_empty() && evidence.iter().all(is_piece) {
         return true;
     }
     // Its turn was deleted for good, so its own words are all there is to go by.
-    if evidence.is_empty() && memory.attributes().has(Provenance::Extracted) {
+    if evidence.is_empty() && memory.attributes.has(Provenance::Extracted) {
         return is_fragment(literal, &memory.content);
     }
     if quoting.is_empty() || quoting.len() < evidence.len() {

@@ -6,6 +6,7 @@ use super::contribution::NOBODY;
 use crate::base::id::Principal;
 use crate::base::removal_flag::RemovalFlag;
 use crate::base::time::Millis;
+use crate::graph::attributes::Annotated;
 use crate::graph::memory::{ChangeReason, Memory, Version};
 use crate::state::tables::typed::TenantRows;
 
@@ -67,25 +68,23 @@ pub fn without(rows: TenantRows<'_>, memory: &Memory, authors: &[Principal]) -> 
     let current = Fields {
         label: memory.label.clone(),
         content: memory.content.clone(),
-        tags: memory.tags.clone(),
+        tags: memory.stored_tags(),
         validity: (memory.valid_from, memory.valid_to),
     };
     let of_version = |one: &Version| Fields {
         label: one.label.clone(),
         content: one.content.clone(),
-        tags: one.tags.clone(),
+        tags: one.stored_tags(),
         validity: (one.valid_from, one.valid_to),
     };
     let mut clean = versions.first().map_or_else(|| current.clone(), of_version);
     let states: Vec<Fields> = versions.iter().map(of_version).chain([current]).collect();
     let (mut memory, mut first_affected) = (memory.clone(), memory.version);
     for (version, (before, after)) in versions.iter_mut().zip(states.iter().zip(states.iter().skip(1))) {
-        Fields {
-            label: version.label,
-            content: version.content,
-            tags: version.tags,
-            validity: (version.valid_from, version.valid_to),
-        } = clean.clone();
+        version.label.clone_from(&clean.label);
+        version.content.clone_from(&clean.content);
+        version.set_stored_tags(clean.tags.clone());
+        (version.valid_from, version.valid_to) = clean.validity;
         let is_theirs = authors.contains(&version.replaced_by);
         if is_theirs {
             first_affected = first_affected.min(version.version.saturating_add(1));
@@ -99,12 +98,10 @@ pub fn without(rows: TenantRows<'_>, memory: &Memory, authors: &[Principal]) -> 
             (version.replaced_by, version.note) = (Principal(NOBODY.to_owned()), String::new());
         }
     }
-    Fields {
-        label: memory.label,
-        content: memory.content,
-        tags: memory.tags,
-        validity: (memory.valid_from, memory.valid_to),
-    } = clean;
+    memory.label = clean.label;
+    memory.content = clean.content;
+    memory.set_stored_tags(clean.tags);
+    (memory.valid_from, memory.valid_to) = clean.validity;
     let mut erased: BTreeSet<String> = states.into_iter().map(|state| state.content).collect();
     for kept in versions.iter().map(|version| &version.content).chain([&memory.content]) {
         erased.remove(kept);

@@ -175,7 +175,7 @@ impl<'a> ErasedNames<'a> {
 
     /// Whether any part of a memory was named.
     pub(crate) fn touch(&self, record: &MemoryRecord) -> bool {
-        let (memory, is_note) = (&record.memory, record.memory.attributes().has(Provenance::Curated));
+        let (memory, is_note) = (&record.memory, record.memory.attributes.has(Provenance::Curated));
         (!is_note && self.cover(&memory.scope, &memory.author, memory.recorded_at))
             || record
                 .evidence

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::federation::{Record, Value};
-use crate::graph::attributes::{extension, facts};
+use crate::graph::attributes::Annotated;
 use crate::graph::link::Link;
 use crate::graph::memory::{ChangeReason, Memory, Version};
 use crate::graph::transcript::storage::TranscriptRow;
@@ -145,19 +145,14 @@ fn of_memory(memory: &Memory) -> impl Iterator<Item = &str> {
     let own = [&memory.label, &memory.content, &memory.source_prompt, &memory.metadata];
     let aliases = memory.aliases.iter().map(|alias| &alias.text);
     let own = own.into_iter().map(String::as_str);
-    own.chain(of_tags(&memory.tags)).chain(aliases.map(String::as_str))
+    own.chain(memory.annotation_texts()).chain(aliases.map(String::as_str))
 }
 
 /// The note of a merge is ours.
 fn of_version(version: &Version) -> impl Iterator<Item = &str> {
     let note = (version.reason != ChangeReason::Merge).then_some(&version.note);
     let own = [&version.label, &version.content].into_iter().chain(note);
-    own.map(String::as_str).chain(of_tags(&version.tags))
-}
-
-fn of_tags(stored: &[String]) -> impl Iterator<Item = &str> {
-    let written = stored.iter().filter(|tag| !facts::is_bookkeeping(tag));
-    written.map(|tag| extension::text(tag))
+    own.map(String::as_str).chain(version.annotation_texts())
 }
 
 pub(crate) fn of_link(link: &Link) -> impl Iterator<Item = &str> {
@@ -179,7 +174,7 @@ pub(super) fn of_record(record: &Record) -> Vec<&str> {
             Value::Evidence(_, evidence) => texts.push(&evidence.text),
             Value::Attributes(attributes) => {
                 let aliases = attributes.aliases.iter().map(|alias| &alias.text);
-                texts.extend(aliases.map(String::as_str).chain(of_tags(&attributes.tags)));
+                texts.extend(aliases.map(String::as_str).chain(attributes.annotation_texts()));
             }
             Value::Validity(_) | Value::Merged { .. } | Value::Removed => {}
         }

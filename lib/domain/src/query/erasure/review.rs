@@ -43,7 +43,7 @@ fn has_first_evidence(sources: &Sources, id: MemoryId) -> bool {
 fn is_incomplete(rows: TenantRows<'_>, sources: &Sources) -> bool {
     let memory = &sources.memory;
     // A peer that shares no turns keeps their evidence, and its own report covers it.
-    let is_peers_sentence = memory.attributes().has(Provenance::Extracted)
+    let is_peers_sentence = memory.attributes.has(Provenance::Extracted)
         && site_of(&memory.author).is_some()
         && conflict_copy::edited_at(sources).is_none();
     memory.evidence_count > Memory::EVIDENCE_KEPT_MAX

@@ -8,7 +8,7 @@ use super::search::Search;
 use crate::base::format::FormatVersion;
 use crate::base::id::{MemoryId, Principal};
 use crate::governance::erasure::{Contribution, Target};
-use crate::graph::attributes::{extension, facts, tags};
+use crate::graph::attributes::Annotated;
 use crate::graph::memory::Memory;
 use crate::graph::section::{
     DISTINCT_BYTES_MIN, ErasedParts, SectionLocation, digests, is_keeper, project_digest, sentences, wording_of,
@@ -20,7 +20,7 @@ use crate::state::tables::typed::TenantRows;
 /// Whether a memory is a section of a source that belongs to its project.
 pub(super) fn belongs_to_project(rows: TenantRows<'_>, sources: &Sources) -> bool {
     sources.all.iter().any(|source| is_keeper(&source.evidence.author))
-        && sources.memory.attributes().source().is_some()
+        && sources.memory.attributes.source().is_some()
         && rows.format() >= FormatVersion::EIGHTH
 }
 
@@ -45,10 +45,7 @@ pub(super) fn without_importer(rows: TenantRows<'_>, sources: &Sources, erased: 
         left.memory.content.clone_from(&old.content);
         left.lacks_wording = false;
     }
-    left.memory.tags.retain(|tag| !tags::is_of_document(tag));
-    let of_document = old.tags.iter().filter(|tag| tags::is_of_document(tag));
-    left.memory.tags.extend(of_document.cloned());
-    left.memory.tags.sort();
+    left.memory.attributes.take_document_of(&old.attributes);
     if erased.is_origin {
         left.memory.author = nobody.clone();
     }
@@ -102,11 +99,11 @@ impl Search<'_> {
     /// Marks the parts of a section that have the erased text, so that no import stores them again, whatever changes around them.
     pub(super) fn marks_of_text(&self, sources: &Sources) -> Option<Target> {
         let memory = &sources.memory;
-        if !memory.attributes().is_document() {
+        if !memory.attributes.is_document() {
             return None;
         }
         let earlier = sources.versions.iter().map(|version| &version.content);
-        let mut parts = Vec::from_iter(own_texts(memory));
+        let mut parts = memory.annotation_texts();
         parts.push(&memory.source_prompt);
         let mut spanning = Vec::new();
         for content in earlier.chain([&memory.content]) {
@@ -198,9 +195,4 @@ fn between_frames(body: &str) -> Vec<&str> {
 pub(super) fn is_frame(line: &str) -> bool {
     let own = line.trim_start_matches([' ', '\t', '>']);
     ["```", "~~~", "|"].iter().any(|frame| own.starts_with(frame))
-}
-
-pub(super) fn own_texts(memory: &Memory) -> impl Iterator<Item = &str> {
-    let written = memory.tags.iter().filter(|tag| !facts::is_bookkeeping(tag));
-    written.map(|tag| extension::text(tag))
 }

@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 
 use super::search::Found;
-use super::sections::{is_frame, own_texts};
+use super::sections::is_frame;
 use crate::base::id::{ErasedId, MemoryId};
 use crate::base::removal_flag::RemovalFlag;
 use crate::base::time::Millis;
 use crate::governance::erasure::literal::Literal;
 use crate::governance::erasure::text::{ErasedText, Matcher};
 use crate::governance::erasure::{ErasedParts, Target};
+use crate::graph::attributes::Annotated;
 use crate::graph::removal::RemovalKey;
 use crate::graph::section::{Presence, SectionLocation};
 use crate::query::ownership::Sources;
@@ -136,10 +137,10 @@ impl Found {
 /// An erasure also finds its text inside a word, and across a heading and its body. An import masks neither, nor a source's name.
 fn is_clean_once_masked(sources: &Sources, literal: &Literal, matcher: &Matcher) -> bool {
     let memory = &sources.memory;
-    if memory.attributes().source().is_some_and(|name| literal.is_in(name)) {
+    if memory.attributes.source().is_some_and(|name| literal.is_in(name)) {
         return false;
     }
-    let mut texts = Vec::from_iter(own_texts(memory));
+    let mut texts = memory.annotation_texts();
     texts.extend([memory.source_prompt.as_str(), memory.content.as_str()]);
     texts.extend(sources.versions.iter().map(|version| version.content.as_str()));
     texts.into_iter().all(|text| !literal.is_in(&masked(text, matcher)))

@@ -3,6 +3,7 @@
 use crate::base::id::MemoryId;
 use crate::base::scope::Scope;
 use crate::federation::{Record, RecordKey, Refusal, Revision, Sharing, Value, check_site_name, site_of};
+use crate::graph::attributes::Annotated;
 use crate::graph::memory::{Alias, Evidence, Memory, Usage};
 use crate::graph::record::{self, MemoryRecord};
 use crate::state::import::check as fields;
@@ -100,7 +101,7 @@ fn is_valid(record: &Record, head: &Revision) -> bool {
                     && fits(&alias.author.0, fields::PRINCIPAL_BYTES_MAX)
                     && fields::times(&[alias.added_at]).is_ok()
             };
-            fields::tags(&value.tags).is_ok()
+            fields::tags(&value.stored_tags()).is_ok()
                 && value.aliases.len() <= Memory::ALIASES_MAX
                 && value.aliases.iter().all(alias_fits)
                 && fits(&value.agent_id, Scope::FIELD_BYTES_MAX)

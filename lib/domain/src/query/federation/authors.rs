@@ -6,7 +6,6 @@ use super::feed::Outbound;
 use crate::base::id::Principal;
 use crate::base::time::Millis;
 use crate::federation::{Checkpoint, Record, site_of};
-use crate::graph::attributes::facts;
 use crate::query::erasure::records::ErasedNames;
 use crate::state::tables::typed::TenantRows;
 
@@ -38,7 +37,7 @@ impl Authors {
     /// The peer's own revisions do not count, or it could ask for anybody's name by writing it.
     fn add(&mut self, record: Record, peer: &str) {
         for mut head in record.heads.into_iter().filter(|head| head.id.site != peer) {
-            let mut authors = head.value.tags().map(facts::writers).unwrap_or_default();
+            let mut authors = head.value.writers();
             authors.extend(head.value.authors().into_iter().map(|author| author.clone()));
             for author in authors {
                 if site_of(&author).is_some_and(|site| site != peer)

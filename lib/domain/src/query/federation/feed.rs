@@ -15,7 +15,7 @@ use crate::federation::{
     Revision, RevisionId, Sharing, Shipped, Terms, Value, site_of,
 };
 use crate::governance::repositories::THIS_SITE;
-use crate::graph::attributes::{extension, facts, tags};
+use crate::graph::attributes::{Annotated, extension};
 use crate::graph::memory::{Memory, VectorDraft};
 use crate::query::federation::wording;
 use crate::state::federation_rows::FederationRow;
@@ -249,10 +249,10 @@ impl<'a> Outbound<'a> {
         for head in record.heads.iter_mut().filter(|head| head.id.site != self.peer) {
             match &mut head.value {
                 // A memory may have got its audience after its text was written.
-                Value::Memory(memory) if readership == Readership::Team => tags::add_audience(&mut memory.tags),
+                Value::Memory(memory) if readership == Readership::Team => memory.attributes.keep_from_end_users(),
                 // It would keep a sentence in its versions after a clause was erased.
                 Value::Attributes(attributes) if is_before(FormatVersion::SEVENTH) => {
-                    attributes.tags.retain(|tag| !facts::is_sentence(tag))
+                    attributes.facts.remove_sentence()
                 }
                 _ => {}
             }
@@ -337,13 +337,13 @@ impl<'a> Outbound<'a> {
             .filter(|head| !transit && head.id.site != self.peer)
         {
             if let Value::Attributes(attributes) = &mut head.value
-                && let Some(at) = attributes.tags.iter().position(|tag| facts::is_sentence(tag))
+                && attributes.facts.has_sentence()
                 && let Some(memory) = self.resolved(id)
                 && let Some(site) = site_of(&memory.author)
                 && site != self.peer
                 && !self.sources.as_ref().is_some_and(|sources| sources.contains(site))
             {
-                attributes.tags.remove(at);
+                attributes.facts.remove_sentence();
             }
         }
     }
@@ -387,7 +387,7 @@ impl<'a> Outbound<'a> {
     /// Whether the peer wrote all of it, and needs it back only if it lost data.
     pub fn is_echo(&self, record: &Record) -> bool {
         // Its ID would not tell a restored peer that it has lost the audience.
-        let is_teams_text = matches!(record.value(), Some(Value::Memory(memory)) if tags::has_audience(&memory.tags));
+        let is_teams_text = matches!(record.value(), Some(Value::Memory(memory)) if memory.attributes.has_audience());
         if is_teams_text && self.capabilities.is_some() {
             return false;
         }
@@ -482,8 +482,8 @@ pub fn has_local_aliases(rows: TenantRows<'_>, key: RecordKey) -> bool {
 pub fn attributes_digest(record: &Record, site: &str) -> u64 {
     let mut entries = Vec::new();
     for head in record.heads.iter().filter(|head| head.id.site == site) {
-        let tags = head.value.tags().unwrap_or_default().iter();
-        entries.extend(tags.filter(|tag| extension::parse(tag).is_some()).map(String::as_str));
+        let stored = head.value.stored_tags().into_iter();
+        entries.extend(stored.filter(|one| extension::parse(one).is_some()));
     }
     entries.sort_unstable();
     if entries.is_empty() {
@@ -501,9 +501,9 @@ pub fn digest(rows: TenantRows<'_>, key: RecordKey) -> u64 {
             RecordKey::Memory(id) => rows.memory(id).map(|m| [m.label, m.content, m.metadata].join("\0"))?,
             RecordKey::Attributes(id) => {
                 let memory = rows.memory(id)?;
-                let aliases: Vec<String> = memory.aliases.into_iter().map(|alias| alias.text).collect();
+                let aliases = Vec::from_iter(memory.aliases.iter().map(|alias| alias.text.clone()));
                 // A peer before format 6 has no more than these.
-                let tags = extension::visible(&memory.tags);
+                let tags = memory.visible_tags();
                 [tags, aliases, vec![memory.kind.to_string()]].concat().join("\0")
             }
             RecordKey::Validity(id) => rows

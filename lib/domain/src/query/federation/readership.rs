@@ -3,7 +3,6 @@
 use crate::base::format::FormatVersion;
 use crate::base::id::MemoryId;
 use crate::federation::{Readership, Record, RecordKey, Revision, Share, Sharing, Value};
-use crate::graph::attributes::tags::has_audience;
 use crate::state::tables::typed::TenantRows;
 
 impl TenantRows<'_> {
@@ -29,7 +28,7 @@ impl TenantRows<'_> {
         for id in record.key.memory().into_iter().chain(record.references()) {
             let id = self.follow(id);
             let memory = self.live_or_trashed(|rows| rows.memory(id));
-            if memory.is_some_and(|memory| memory.attributes().names_no_readers()) {
+            if memory.is_some_and(|memory| memory.attributes.names_no_readers()) {
                 return true;
             }
         }
@@ -48,7 +47,7 @@ impl TenantRows<'_> {
         }
         // A note may have become the team's after the backup that this site was restored from. The leader has checked the MAC.
         let own = self.feed_state().unwrap_or_default().site;
-        let is_returned = |head: &Revision| head.id.site == own && head.value.tags().is_some_and(has_audience);
+        let is_returned = |head: &Revision| head.id.site == own && head.value.has_audience();
         let mut found = if record.heads.iter().any(is_returned) {
             Readership::Team
         } else {
@@ -59,7 +58,7 @@ impl TenantRows<'_> {
             let is_known = stored
                 .as_ref()
                 .is_some_and(|stored| stored.generation == record.generation && stored.knows(&head.id));
-            if !has_audience(&memory.tags) && !is_known {
+            if !memory.attributes.has_audience() && !is_known {
                 return Readership::Everybody;
             }
             if found == Readership::Unknown {
@@ -82,7 +81,7 @@ impl TenantRows<'_> {
             is_empty = false;
             let id = self.follow(id);
             match self.live_or_trashed(|rows| rows.memory(id)) {
-                Some(memory) if memory.scope.project_key().is_empty() && !has_audience(&memory.tags) => {
+                Some(memory) if memory.scope.project_key().is_empty() && !memory.attributes.has_audience() => {
                     return Readership::Everybody;
                 }
                 Some(_) => {}

@@ -2,7 +2,7 @@
 
 use crate::base::id::Principal;
 use crate::federation::{RecordKey, site_of};
-use crate::graph::attributes::facts::{self, LineFacts};
+use crate::graph::attributes::facts::LineFacts;
 use crate::graph::chronology::EVIDENCE_MAX;
 use crate::graph::memory::{Evidence, Memory};
 use crate::state::tables::typed::TenantRows;
@@ -40,7 +40,7 @@ impl TenantRows<'_> {
         // A peer's change of the attributes can bring a writer or a sentence, and later changes here keep those.
         let peer = self.last_peer(RecordKey::Attributes(memory.id), &own)?;
         let facts = LineFacts::of(memory);
-        let of_text = facts::writers(text.value.tags().unwrap_or_default());
+        let of_text = text.value.writers();
         let has_known_writer = facts
             .writer
             .is_none_or(|writer| of_text.contains(&Principal(format!("site:{own}/{writer}"))));

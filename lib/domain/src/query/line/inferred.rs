@@ -41,7 +41,7 @@ pub(super) fn stated_at(rows: TenantRows<'_>, memory: &Memory) -> Millis {
     let confirmation = direct
         .map(|(number, _)| *number)
         .min()
-        .filter(|_| memory.attributes().has(Provenance::Extracted));
+        .filter(|_| memory.attributes.has(Provenance::Extracted));
     let times = evidence.iter().filter_map(|(number, one)| match one.id.act() {
         Some(Act::Annotation) if Some(*number) != confirmation => None,
         _ if *number == 1 && one.turn.is_none() => Some(memory.valid_from),

@@ -8,7 +8,7 @@ use crate::base::scope::{Scope, name_key};
 use crate::base::time::Millis;
 use crate::federation::RecordKey;
 use crate::governance::erasure::record::{Name, SelectorKind};
-use crate::graph::attributes::{Provenance, extension, facts};
+use crate::graph::attributes::{Annotated, Provenance, extension, is_bookkeeping};
 use crate::graph::link::Link;
 use crate::graph::memory::{Evidence, Vector};
 use crate::graph::record::{MemoryRecord, Record};
@@ -115,7 +115,7 @@ pub(crate) fn keeps_in_undo(
                     None => rows.tombstone(id).is_some() && !has_writer(record),
                 }
             };
-            is_touched || record.memory.attributes().has(Provenance::Curated) || was_cleaned()
+            is_touched || record.memory.attributes.has(Provenance::Curated) || was_cleaned()
         }
         (Some(names), Difference::Put(Record::Turn(turn, _), _)) => names.cover(&turn.scope, &turn.author, Millis(0)),
         (Some(names), Difference::Put(Record::Link(link), _)) => {
@@ -339,8 +339,9 @@ impl Screen<'_> {
         };
         let mut clean = crate::query::erasure::residue::texts(&present, &versions);
         // Format 6 takes a later peer's facts for tags.
-        let tags = versions.iter().flat_map(|version| &version.tags).chain(&present.tags);
-        clean.extend(tags.map(|tag| extension::text(tag)));
+        let mut known = present.stored_tags();
+        known.extend(versions.iter().flat_map(Annotated::stored_tags));
+        clean.extend(known.iter().map(|tag| extension::text(tag)));
         let has_facts = rows.format() >= FormatVersion::SEVENTH;
         let (before, memory) = (record.memory.clone(), &mut record.memory);
         if !clean.contains(memory.label.as_str()) || !clean.contains(memory.content.as_str()) {
@@ -368,9 +369,9 @@ impl Screen<'_> {
         if memory.author != present.author || !record.evidence.iter().any(|(_, one)| one.scope == memory.scope) {
             (memory.author, memory.scope) = (present.author.clone(), present.scope.clone());
         }
-        memory
-            .tags
-            .retain(|tag| clean.contains(extension::text(tag)) || (has_facts && facts::is_bookkeeping(tag)));
+        let mut stored = memory.stored_tags();
+        stored.retain(|one| clean.contains(extension::text(one)) || (has_facts && is_bookkeeping(one)));
+        memory.set_stored_tags(stored);
         memory.aliases.retain(|alias| clean.contains(alias.text.as_str()));
         if was_erased && memory.content != before.content {
             self.report.erased.push((RemovedKind::Memory, id.into()));

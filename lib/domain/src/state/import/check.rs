@@ -5,7 +5,7 @@ use crate::base::id::Principal;
 use crate::base::scope::Scope;
 use crate::base::statement::Statement;
 use crate::base::time::Millis;
-use crate::graph::attributes::extension;
+use crate::graph::attributes::{Annotated, extension};
 use crate::graph::memory::{Evidence, Memory, Version};
 use crate::graph::record::{MemoryRecord, Record};
 use crate::graph::transcript::{Session, Turn};
@@ -89,7 +89,7 @@ fn check_memory(record: &MemoryRecord) -> Checked {
     shown("content", &memory.content, CONTENT_BYTES_MAX)?;
     text("source_prompt", &memory.source_prompt, NOTE_BYTES_MAX)?;
     text("metadata", &memory.metadata, METADATA_BYTES_MAX)?;
-    tags(&memory.tags)?;
+    tags(&memory.stored_tags())?;
     principal(&memory.author)?;
     count("aliases", memory.aliases.len(), Memory::ALIASES_MAX)?;
     for alias in &memory.aliases {
@@ -168,7 +168,7 @@ fn check_versions(memory: &Memory, versions: &[Version]) -> Checked {
         before = earlier.version;
         text("label", &earlier.label, LABEL_BYTES_MAX)?;
         text("content", &earlier.content, CONTENT_BYTES_MAX)?;
-        tags(&earlier.tags)?;
+        tags(&earlier.stored_tags())?;
         text("reason", &earlier.note, NOTE_BYTES_MAX)?;
         principal(&earlier.replaced_by)?;
         times(&[earlier.recorded_at, earlier.replaced_at, earlier.valid_from])?;

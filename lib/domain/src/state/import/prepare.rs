@@ -2,7 +2,7 @@
 
 use crate::base::id::{EvidenceId, LinkId, MemoryId, PairId, Principal, TurnId};
 use crate::base::scope::{Scope, name_key};
-use crate::graph::attributes::facts::{self, LineFacts};
+use crate::graph::attributes::facts::LineFacts;
 use crate::graph::memory::{Evidence, Version};
 use crate::graph::record::{MemoryRecord, Record};
 
@@ -118,7 +118,7 @@ fn set_author(record: &mut Record, author: &Principal) {
         Record::Turn(turn, _) => turn.author = author.clone(),
         Record::Memory(record) => {
             record.memory.author = author.clone();
-            facts::map_writer(&mut record.memory.tags, |_| Some(author.clone()));
+            record.memory.facts.map_writers(|_| Some(author.clone()));
             record
                 .memory
                 .aliases

@@ -6,6 +6,7 @@ use crate::selector::Selector;
 use waggle_domain::base::id::{MemoryId, Principal};
 use waggle_domain::federation::{Action, site_of};
 use waggle_domain::governance::erasure::Step;
+use waggle_domain::graph::attributes::Provenance;
 use waggle_domain::graph::memory::{Evidence, Memory};
 use waggle_domain::query::invariant;
 use waggle_domain::state::clear::ClearTarget;
@@ -131,7 +132,7 @@ impl Run {
             let is_bare_note = |id: MemoryId| {
                 let is_bare = |rows: TenantRows<'_>| {
                     let has_quotation = rows.evidence(id, usize::MAX).iter().any(|(_, one)| one.turn.is_some());
-                    Some(rows.memory(id)?.tags.iter().any(|tag| tag == "curated") && !has_quotation)
+                    Some(rows.memory(id)?.attributes.has(Provenance::Curated) && !has_quotation)
                 };
                 is_bare(rows).or_else(|| rows.in_trash(is_bare)) == Some(true)
             };

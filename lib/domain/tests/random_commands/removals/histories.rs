@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use crate::selector::Selector;
 use waggle_domain::base::id::Principal;
 use waggle_domain::governance::erasure::Step;
-use waggle_domain::graph::attributes::facts;
+use waggle_domain::graph::attributes::Annotated;
 use waggle_domain::query::tenant_restore::pages;
 use waggle_domain::state::tables::model::Model;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -354,8 +354,8 @@ fn a_note_outlives_the_curator_who_edited_it_before_a_peer_got_it() {
         for model in &run.sites.models {
             let left = memories(model)
                 .into_iter()
-                .map(|one| (one.content, facts::without(&one.tags)));
-            assert_eq!(Vec::from_iter(left), [(note.content.clone(), note.tags.clone())]);
+                .map(|one| (one.content.clone(), one.stored_tags_without_facts()));
+            assert_eq!(Vec::from_iter(left), [(note.content.clone(), note.stored_tags())]);
             run.assert_erased(model).unwrap();
         }
     }

@@ -5,7 +5,7 @@ use waggle_domain::base::id::{LinkId, Principal};
 use waggle_domain::base::kind::Relationship;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::erasure::Step;
-use waggle_domain::graph::attributes::facts;
+use waggle_domain::graph::attributes::Annotated;
 use waggle_domain::state::command::{Command, StoreLink, TenantCommand};
 use waggle_domain::state::tables::{Key, Row, Tables, TenantKey};
 
@@ -168,7 +168,10 @@ fn neither_a_peers_restore_nor_its_pin_brings_the_erased_edit_back() {
     (pin.id, pin.content, pin.statement, pin.tags) = (id, None, None, Some(vec!["pinned".to_owned()]));
     run.sites.author = Principal("key:0".to_owned());
     run.sites.apply(0, TenantCommand::UpdateMemory(pin).into());
-    assert_eq!(facts::without(&memories(&run.sites.models[0])[0].tags), ["pinned"]);
+    assert_eq!(
+        memories(&run.sites.models[0])[0].stored_tags_without_facts(),
+        ["pinned"]
+    );
     for op in [Settle, Delete, Settle, Untrash, Settle] {
         play(&mut run, &[(op, 0, 0)]);
         assert!(!has_text(&run, 1, "word2end"), "after {op:?}");

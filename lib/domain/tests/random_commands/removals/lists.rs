@@ -8,6 +8,7 @@ use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use waggle_domain::base::id::{EvidenceId, MemoryId, Principal};
 use waggle_domain::governance::erasure::Step;
+use waggle_domain::graph::attributes::Annotated;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::query::invariant;
 use waggle_domain::state::command::{Canonicalize, Command, SplitAlias, TenantCommand};
@@ -79,7 +80,7 @@ impl History {
         match change {
             Change::Content => update.content = Some(word),
             Change::Label => update.label = Some(word),
-            Change::Tag => update.tags = Some([memory.tags.clone(), vec![word]].concat()),
+            Change::Tag => update.tags = Some([memory.stored_tags(), vec![word]].concat()),
             _ => update.metadata = Some(format!(r#"{{"key":"{word}"}}"#)),
         }
         Some(Command::Tenant(TenantCommand::UpdateMemory(update)))

@@ -1,6 +1,6 @@
 //! Erasures of a memory whose versions or evidence no longer tell its whole history, as after a rollback or in a conflict copy.
 
-use waggle_domain::graph::attributes::facts;
+use waggle_domain::graph::attributes::Annotated;
 use waggle_domain::state::command::{Command, DedupReason, SimilarMemory, TenantCommand};
 
 use super::super::Step;
@@ -57,7 +57,7 @@ fn conflict_copies_lose_the_label_tag_and_metadata_that_an_erased_author_gave_th
         play(&mut run, &[(EraseAuthor, 0, 1)]);
         assert_eq!(contents(&run, 0), ["word3end", "word5end", "word4end"]);
         for memory in run.sites.models.iter().flat_map(memories) {
-            assert_eq!(facts::without(&memory.tags), ["t1"], "{memory:?}");
+            assert_eq!(memory.stored_tags_without_facts(), ["t1"], "{memory:?}");
         }
         run.finish().unwrap();
     }

@@ -5,7 +5,7 @@
 
 use prost::Message;
 use waggle_domain::base::id::{LinkId, MemoryId};
-use waggle_domain::graph::attributes::{extension, facts};
+use waggle_domain::graph::attributes::{extension, is_bookkeeping};
 use waggle_formats::redaction::{Error, Pass};
 use waggle_proto::wire::curation_request::{Action as Curation, Add};
 use waggle_proto::wire::pending_write::Kind;
@@ -111,7 +111,7 @@ impl Redactable for wire::ObserveRequest {
 
 fn redact_attributes(pass: &mut Pass<'_>, project: &str, list: Option<&mut wire::TagList>) -> Result<(), Error> {
     let all = list.into_iter().flat_map(|list| &mut list.tags);
-    for entry in all.filter(|one| extension::parse(one).is_some() && !facts::is_bookkeeping(one)) {
+    for entry in all.filter(|one| extension::parse(one).is_some() && !is_bookkeeping(one)) {
         extension::edit_text(entry, |text| pass.text(project, "attributes", text))?;
     }
     Ok(())

@@ -33,12 +33,12 @@ const NOT_TYPED: &str = "a rule needs words that a user typed about it";
 pub(super) const KEEPS_TYPED: &str = "only a person's words can replace or retire what a person typed";
 
 fn is_rule(memory: &Memory) -> bool {
-    memory.attributes().is_binding(memory.kind)
+    memory.attributes.is_binding(memory.kind)
 }
 
 /// Whether a memory rests on words that a person typed.
 fn is_typed(memory: &Memory) -> bool {
-    is_rule(memory) || memory.attributes().has(Provenance::User)
+    is_rule(memory) || memory.attributes.has(Provenance::User)
 }
 
 /// Whether a person has edited these words out of a note.
@@ -47,7 +47,7 @@ pub(super) fn was_corrected(page: &Page, content: &str) -> bool {
         .lines
         .iter()
         .chain(&page.others)
-        .filter(|line| !is_curated(line) && line.attributes().has(Provenance::Curated));
+        .filter(|line| !is_curated(line) && line.attributes.has(Provenance::Curated));
     edited
         .flat_map(|line| &line.aliases)
         .any(|earlier| word_terms(&earlier.text) == word_terms(content))
@@ -143,7 +143,7 @@ pub(super) fn new_memory(
         return Err("it contains a secret");
     }
     let is_edited = |old: &Memory| {
-        let attributes = old.attributes();
+        let attributes = &old.attributes;
         let is_note = sources.are_episodes && attributes.has(Provenance::Curated);
         !is_curated(old) && (attributes.placement() == Placement::Pinned || is_note)
     };

@@ -316,7 +316,7 @@ fn kept_sections(rows: TenantRows<'_>, reader: &Call, targets: &[Target]) -> BTr
     for target in targets {
         if let Target::Contribution(erased) = target
             && let Some(memory) = rows.memory(erased.edits.memory)
-            && let Some(name) = memory.attributes().source()
+            && let Some(name) = memory.attributes.source()
             && SectionLocation::of(&memory).is_some_and(|place| !place.is_edited(&memory))
         {
             let may_read = view.allows_project(Right::Read, &memory.scope.project);

@@ -38,11 +38,11 @@ pub(super) fn touched_pages(rows: TenantRows<'_>, reader: &Call, targets: &[Targ
     for target in targets {
         if let Target::Memory(id) = target
             && let Some(memory) = rows.memory(*id).or_else(|| rows.in_trash(|trash| trash.memory(*id)))
-            && let Some(path) = memory.attributes().document()
+            && let Some(path) = memory.attributes.document()
         {
             pages.push(TouchedPage {
                 project: memory.scope.project.clone(),
-                source: memory.attributes().source().unwrap_or_default().to_owned(),
+                source: memory.attributes.source().unwrap_or_default().to_owned(),
                 path: path.to_owned(),
                 is_masked: targets
                     .iter()

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use waggle_domain::base::id::{ErasedId, MemoryId};
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::attributes::extension;
+use waggle_domain::graph::attributes::{Annotated, extension};
 use waggle_domain::graph::record::Record;
 use waggle_domain::graph::removal::{RemovalKey, RemovedKind};
 use waggle_domain::query::tenant_restore::{effective, later, screen, screen_since};
@@ -227,12 +227,14 @@ pub(super) fn prepare(
     match difference {
         Difference::Remove(..) | Difference::Hide(_) | Difference::HideSpans(_) | Difference::Section(_) => {}
         Difference::Version(id, version) => {
+            let mut stored = version.stored_tags();
             for text in [&mut version.label, &mut version.content, &mut version.note]
                 .into_iter()
-                .chain(&mut version.tags)
+                .chain(&mut stored)
             {
                 extension::edit_text(text, |text| pass.text(project(id), "version", text))?;
             }
+            version.set_stored_tags(stored);
         }
         Difference::Put(record, vector) => {
             ImportRedactor::default().redact(pass, record, &|id| projects.get(&id).cloned())?;

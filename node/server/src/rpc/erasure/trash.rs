@@ -292,7 +292,7 @@ fn visible(
     let mut is_section = false;
     let (author, mut preview) = rows.in_trash(|trash| match entry.key {
         TenantKey::Memory(id) => trash.memory(id).map(|memory| {
-            is_section = memory.attributes().is_document();
+            is_section = memory.attributes.is_document();
             (
                 trash
                     .speaker_of(&memory)

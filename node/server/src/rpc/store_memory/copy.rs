@@ -6,7 +6,7 @@ use waggle_domain::base::owner::person_of;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::governance::permissions::Right;
 use waggle_domain::graph::attributes::facts::LineFacts;
-use waggle_domain::graph::attributes::{Provenance, tags};
+use waggle_domain::graph::attributes::{Annotated, Provenance, tags};
 use waggle_domain::graph::memory::State;
 use waggle_domain::query::line::LineState;
 use waggle_domain::state::command::NewMemory;
@@ -73,14 +73,14 @@ async fn prepare(
         return Err(CallError::rejected("authorization_failed", why));
     }
 
-    let attributes = original.attributes();
+    let attributes = &original.attributes;
     let is_typed =
         !attributes.has(Provenance::Curated) && !attributes.has(Provenance::Pasted) && !attributes.is_only_assistants();
     let is_own = call.is_own(&original.author);
     if facts.writer.is_none() && is_typed && !is_own {
         facts.writer = Some(original.author.clone());
     }
-    copy.tags.extend(tags::for_copy(&original.tags));
+    copy.tags.extend(tags::for_copy(&original.stored_tags()));
     copy.tags.extend(facts.entries(&copy.label, &copy.content));
     copy.valid_to = original.valid_to;
     copy.valid_from = Some(original.valid_from).filter(|start| *start > call.engine.clock.wall());

@@ -313,9 +313,7 @@ fn detach(record: &mut MemoryRecord, is_exposed: bool) {
     let memory = &mut record.memory;
     LineFacts::of(memory).for_move().store(memory);
     // A source of the same name would otherwise take it for its own.
-    memory
-        .tags
-        .retain(|tag| !waggle_domain::graph::attributes::tags::is_of_place(tag));
+    memory.attributes.leave_page();
     if is_exposed {
         record.versions.clear();
         memory.aliases.clear();

@@ -158,7 +158,7 @@ fn stated_in(rows: TenantRows<'_>, turn: &Turn, meaning: &Meaning) -> Option<Mem
     let memories = turn.memories.iter().filter_map(|id| rows.resolved(*id));
     let memories = memories.map(|memory| rows.line(&memory).continuation().unwrap_or(memory));
     memories
-        .filter(|memory| memory.kind == Kind::Decision || memory.attributes().is_binding(memory.kind))
+        .filter(|memory| memory.kind == Kind::Decision || memory.attributes.is_binding(memory.kind))
         .max_by(|a, b| nearness(a).total_cmp(&nearness(b)))
 }
 
@@ -178,7 +178,7 @@ pub(super) async fn refuse_if_retired(
     };
     let Some(twin) = found
         .await?
-        .filter(|twin| twin.attributes().is_binding(twin.kind) && !is_named(twin))
+        .filter(|twin| twin.attributes.is_binding(twin.kind) && !is_named(twin))
     else {
         return Ok(());
     };

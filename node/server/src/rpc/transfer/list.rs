@@ -375,14 +375,14 @@ impl Page<'_> {
     fn has(&self, memory: &Memory) -> bool {
         let holds = self.request.include_invalidated || memory.valid_to.is_none_or(|to| to > self.now);
         let reaches_end_users =
-            || memory.scope.project_key().is_empty() && memory.attributes().audience("") == Audience::EndUsers;
+            || memory.scope.project_key().is_empty() && memory.attributes.audience("") == Audience::EndUsers;
         let writer = || {
             let editor = self.request.by_last_wording.then(|| self.rows.editor_of(memory));
             editor.flatten().unwrap_or_else(|| memory.author.clone())
         };
         holds
             && (!self.request.for_end_users || reaches_end_users())
-            && !(self.request.without_documents && memory.attributes().is_document())
+            && !(self.request.without_documents && memory.attributes.is_document())
             && self.is_by(&writer().0)
             && self
                 .request

@@ -126,7 +126,7 @@ impl<'a> Restricted<'a> {
     }
 
     fn reads_memory(&self, memory: &Memory) -> bool {
-        let is_for_end_users = || memory.attributes().reaches_end_users(&memory.scope.project_key());
+        let is_for_end_users = || memory.attributes.reaches_end_users(&memory.scope.project_key());
         self.reads(&memory.scope.project) && (self.permissions.end_user().is_none() || is_for_end_users())
     }
 
