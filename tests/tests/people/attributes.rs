@@ -167,14 +167,20 @@ async fn a_word_that_only_a_folder_a_branch_or_a_stored_sentence_has_is_redacted
     let team = Team::start().await?;
     team.policy("[redaction]\nmask = ['credentials']\n").await?;
     let token = format!("ghp_{}", "Zq3".repeat(12));
-    let places = [("folder", "quokka"), ("branch", "zebrafish"), ("line_sentence", "axolotl")];
+    let places = [
+        ("folder", "quokka"),
+        ("branch", "zebrafish"),
+        ("line_sentence", "axolotl"),
+    ];
     for (number, (key, word)) in places.into_iter().enumerate() {
         let note = format!(
             "---\nnode_id: 018f3c5a-0000-7000-8000-0000000000b{number}\nproject: p\nnode_type: concept\nversion: 1\n\
              attributes: [{key}={word} {token}]\n---\n\n# Kiln {number}\n\n## Content\n\nKiln {number} is warm\n"
         );
         let vault = json!({"kiln.md": note}).to_string();
-        team.lead.tool("import_markdown_vault", json!({"content": vault})).await?;
+        team.lead
+            .tool("import_markdown_vault", json!({"content": vault}))
+            .await?;
     }
     for (key, word) in places {
         let before = team.lead.export().await?;

@@ -1,5 +1,5 @@
 //! How a stored list spells attributes, and the rules that commands follow on such a list. No other module spells an attribute,
-//! which a tidy test checks. Apply reads the lists, so what this module says of one cannot change within a released format.
+//! which a tidy test checks. Apply reads the lists, so within a released format, this module can gain a key but change no rule.
 //!
 //! From format 6, a caller's tag with such a spelling is stored in the [`extension`], so that it is never taken for an attribute.
 
@@ -115,19 +115,7 @@ impl Attribute {
                 _ => Category::from_tag(stored).map(Self::Category),
             };
         };
-        let value = value.to_owned();
-        Some(match key {
-            AUDIENCE => Self::Audience(value),
-            BRANCH => Self::Branch(value),
-            DOCUMENT => Self::Document(value),
-            FOLDER => Self::Folder(value),
-            LOCAL_TIME => Self::LocalTime(value),
-            facts::OWNER => Self::OwnedBy(value),
-            PAGE_STATUS => Self::PageStatus(value),
-            SECTION => Self::Section(value),
-            SOURCE => Self::Source(value),
-            _ => Self::Unknown(stored.to_owned()),
-        })
+        Some(Self::of_key(key, value).unwrap_or_else(|| Self::Unknown(stored.to_owned())))
     }
 
     /// The spelling of an attribute without a value.
@@ -142,24 +130,42 @@ impl Attribute {
             _ => None,
         }
     }
+}
 
-    pub(super) fn spelling(&self) -> String {
-        match self {
-            Self::Audience(value) => extension::entry(AUDIENCE, value),
-            Self::Branch(value) => extension::entry(BRANCH, value),
-            Self::Document(value) => extension::entry(DOCUMENT, value),
-            Self::Folder(value) => extension::entry(FOLDER, value),
-            Self::LocalTime(value) => extension::entry(LOCAL_TIME, value),
-            Self::OwnedBy(value) => extension::entry(facts::OWNER, value),
-            Self::PageStatus(value) => extension::entry(PAGE_STATUS, value),
-            Self::Section(value) => extension::entry(SECTION, value),
-            Self::Source(value) => extension::entry(SOURCE, value),
-            Self::Reading(stored) | Self::Unknown(stored) => stored.clone(),
-            Self::Origin(_) | Self::Category(_) | Self::Requirement | Self::Pinned | Self::Demoted | Self::Negated => {
-                self.word().unwrap_or_default().to_owned()
+/// Gives each attribute with a value its key, for reading and for writing. A key has up to 32 of `a-z`, `0-9` and `_`.
+macro_rules! keys {
+    ($($variant:ident = $key:path,)*) => {
+        impl Attribute {
+            fn of_key(key: &str, value: &str) -> Option<Self> {
+                match key {
+                    $($key => Some(Self::$variant(value.to_owned())),)*
+                    _ => None,
+                }
+            }
+
+            pub(super) fn spelling(&self) -> String {
+                match self {
+                    $(Self::$variant(value) => extension::entry($key, value),)*
+                    Self::Reading(stored) | Self::Unknown(stored) => stored.clone(),
+                    Self::Origin(_) | Self::Category(_) | Self::Requirement | Self::Pinned | Self::Demoted | Self::Negated => {
+                        self.word().unwrap_or_default().to_owned()
+                    }
+                }
             }
         }
-    }
+    };
+}
+
+keys! {
+    Audience = AUDIENCE,
+    Branch = BRANCH,
+    Document = DOCUMENT,
+    Folder = FOLDER,
+    LocalTime = LOCAL_TIME,
+    OwnedBy = facts::OWNER,
+    PageStatus = PAGE_STATUS,
+    Section = SECTION,
+    Source = SOURCE,
 }
 
 impl MemoryAttributes {
