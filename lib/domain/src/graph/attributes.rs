@@ -147,7 +147,8 @@ impl Attribute {
 macro_rules! values {
     ($attributes:expr, $variant:ident) => {
         $attributes.iter().filter_map(|one| match one {
-            Attribute::$variant(value) => Some(value.as_str()),
+            // Redaction can leave a value empty.
+            Attribute::$variant(value) if !value.is_empty() => Some(value.as_str()),
             _ => None,
         })
     };
@@ -155,11 +156,16 @@ macro_rules! values {
 
 /// The attributes of one memory. It is a set, because merges and concurrent changes at two sites can leave several values.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct MemoryAttributes(BTreeSet<Attribute>);
+pub struct MemoryAttributes {
+    all: BTreeSet<Attribute>,
+    /// Mostly empty. Masking a tag can leave a stored list unsorted, and replicas and MACs depend on its bytes. This is then the order
+    /// of the list, with `None` for each of the caller's tags.
+    order: Vec<Option<Attribute>>,
+}
 
 impl std::fmt::Debug for MemoryAttributes {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        self.0.fmt(f)
+        self.all.fmt(f)
     }
 }
 
@@ -308,36 +314,46 @@ impl MemoryAttributes {
     }
 
     fn iter(&self) -> impl ExactSizeIterator<Item = &Attribute> {
-        self.0.iter()
+        self.all.iter()
     }
 
     pub(crate) fn insert(&mut self, attribute: Attribute) {
-        self.0.insert(attribute);
+        self.forget_order();
+        self.all.insert(attribute);
     }
 
     pub(crate) fn remove(&mut self, attribute: &Attribute) {
-        self.0.remove(attribute);
+        self.all.remove(attribute);
+        self.order.retain(|one| one.as_ref() != Some(attribute));
+    }
+
+    /// Lets the stored list be sorted.
+    pub(crate) fn forget_order(&mut self) {
+        self.order.clear();
     }
 
     /// Adds all of `other`.
     pub fn add(&mut self, other: Self) {
-        self.0.extend(other.0);
+        self.forget_order();
+        self.all.extend(other.all);
     }
 
     /// Ends the tie to a page that imports keep up to date. The name of the document stays.
     pub fn leave_page(&mut self) {
-        self.0.retain(|one| !one.is_of_place());
+        self.all.retain(|one| !one.is_of_place());
     }
 
     /// Replaces the document and the place in it by those of `other`.
     pub(crate) fn take_document_of(&mut self, other: &Self) {
-        self.0.retain(|one| !one.is_of_document());
-        self.0.extend(other.iter().filter(|one| one.is_of_document()).cloned());
+        self.forget_order();
+        self.all.retain(|one| !one.is_of_document());
+        self.all
+            .extend(other.iter().filter(|one| one.is_of_document()).cloned());
     }
 
     /// Whether a memory without a project is kept from end users.
     pub(crate) fn has_audience(&self) -> bool {
-        values!(self, Audience).next().is_some()
+        self.iter().any(|one| matches!(one, Attribute::Audience(_)))
     }
 
     /// Keeps a memory without a project from end users.
@@ -349,7 +365,7 @@ impl MemoryAttributes {
 
     /// Whether its statement denies or forbids, as extraction read it.
     pub fn is_negated(&self) -> bool {
-        self.0.contains(&Attribute::Negated)
+        self.all.contains(&Attribute::Negated)
     }
 
     /// The folders that it concerns. Without any, it concerns the whole repository.
@@ -368,7 +384,7 @@ impl MemoryAttributes {
     pub fn audience(&self, project_key: &str) -> Audience {
         match project_key {
             ALL => Audience::Team,
-            "" if self.has_audience() => Audience::Team,
+            "" if values!(self, Audience).next().is_some() => Audience::Team,
             key if key.is_empty() || is_end_user(key) => Audience::EndUsers,
             key if person_of(key).is_some() => Audience::Author,
             _ => Audience::Repository,
@@ -377,13 +393,13 @@ impl MemoryAttributes {
 
     /// Whether this is part of how it came to be. An edit does not change that.
     pub fn has(&self, provenance: Provenance) -> bool {
-        self.0.contains(&Attribute::Origin(provenance))
+        self.all.contains(&Attribute::Origin(provenance))
     }
 
     /// Whether it is in a category.
     pub fn is(&self, category: Category) -> bool {
-        let is_required = category == Category::Rule && self.0.contains(&Attribute::Requirement);
-        is_required || self.0.contains(&Attribute::Category(category))
+        let is_required = category == Category::Rule && self.all.contains(&Attribute::Requirement);
+        is_required || self.all.contains(&Attribute::Category(category))
     }
 
     /// Whether it is in any category.
@@ -394,9 +410,9 @@ impl MemoryAttributes {
 
     /// Its place on the page.
     pub fn placement(&self) -> Placement {
-        if self.0.contains(&Attribute::Pinned) {
+        if self.all.contains(&Attribute::Pinned) {
             Placement::Pinned
-        } else if self.0.contains(&Attribute::Demoted) {
+        } else if self.all.contains(&Attribute::Demoted) {
             Placement::Demoted
         } else {
             Placement::Ranked

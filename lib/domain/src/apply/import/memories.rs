@@ -7,8 +7,8 @@ use crate::apply::transaction::Transaction;
 use crate::apply::turn_rows;
 use crate::base::id::{EvidenceId, Item, MemoryId};
 use crate::base::removal_flag::RemovalFlag;
-use crate::graph::attributes::Annotated;
 use crate::graph::attributes::facts::LineFacts;
+use crate::graph::attributes::{Annotated, Annotations};
 use crate::graph::change::ChangeKind;
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Usage, Version};
 use crate::graph::record::MemoryRecord;
@@ -51,9 +51,11 @@ pub(super) fn take_in(tx: &mut Transaction<'_>, import: &mut Import, record: &Me
 fn insert(tx: &mut Transaction<'_>, import: &mut Import, record: &MemoryRecord) {
     turn_rows::enter(tx, &record.memory);
     let namespace = tx.project_mut(&record.memory.scope.project_key()).namespace.clone();
+    let annotations = Annotations::from_stored(sorted(&record.memory.stored_tags()));
     let memory = Memory {
         namespace,
-        tags: sorted(&record.memory.tags),
+        tags: annotations.tags,
+        attributes: annotations.attributes,
         superseded_by: None,
         link_count: 0,
         open_conflict_count: 0,
@@ -171,12 +173,14 @@ fn usage_of(tx: &Transaction<'_>, record: &MemoryRecord) -> Usage {
 /// `there` with the state of `file`. Identity, author, scope, evidence and links stay: who changes a memory does not
 /// become who made it.
 fn taking(there: &Memory, file: &Memory, version: u32) -> Memory {
+    let annotations = Annotations::from_stored(sorted(&file.stored_tags()));
     Memory {
         namespace: there.namespace.clone(),
         scope: there.scope.clone(),
         author: there.author.clone(),
         recorded_at: there.recorded_at,
-        tags: sorted(&file.tags),
+        tags: annotations.tags,
+        attributes: annotations.attributes,
         superseded_by: None,
         aliases: there.aliases.clone(),
         evidence_count: there.evidence_count,

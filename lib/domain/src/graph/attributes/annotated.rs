@@ -37,6 +37,13 @@ impl Entry {
         }
     }
 
+    const fn attribute(&self) -> Option<&Attribute> {
+        match self {
+            Self::Attribute(attribute) => Some(attribute),
+            Self::Tag(_) | Self::Fact(_) => None,
+        }
+    }
+
     fn has_text(&self) -> bool {
         match self {
             Self::Tag(_) => true,
@@ -56,17 +63,26 @@ impl Annotations {
     /// Decodes a stored list.
     pub fn from_stored(stored: Vec<String>) -> Self {
         let mut all = Self::default();
-        let mut is_escaped = false;
+        // The codecs sort a list that has an entry.
+        let has_entry = extension::is_in(&stored);
+        let keeps_order = !has_entry && !stored.is_sorted_by(|a, b| a < b);
+        let mut order = Vec::new();
         for one in stored {
-            is_escaped |= tags::unescaped(&one).is_some();
-            match Entry::parse(one) {
+            let entry = Entry::parse(one);
+            if keeps_order {
+                order.push(entry.attribute().cloned());
+            }
+            match entry {
                 Entry::Tag(tag) => all.tags.push(tag),
                 Entry::Attribute(attribute) => all.attributes.insert(attribute),
                 Entry::Fact(fact) => all.facts.insert(fact),
             }
         }
+        if order.iter().any(Option::is_some) {
+            all.attributes.order = order;
+        }
         // An escaped tag stands first in the list, and equal memories must have equal fields.
-        if is_escaped {
+        if has_entry {
             all.tags.sort();
         }
         all
@@ -83,7 +99,7 @@ pub trait Annotated {
     /// The length of the stored list, which imports and peers limit.
     fn annotation_count(&self) -> usize {
         let (tags, attributes, facts) = self.annotations();
-        tags.len() + attributes.iter().len() + facts.iter().len()
+        attributes.order.len().max(tags.len() + attributes.iter().len()) + facts.iter().len()
     }
 
     /// Every text that redaction and erasure must search.
@@ -135,6 +151,15 @@ pub trait Annotated {
 
 fn encode(own: &[String], attributes: &MemoryAttributes, facts: &Facts) -> Vec<String> {
     let mut stored = Vec::from_iter(own.iter().map(|tag| tags::of_caller(tag)));
+    let places = attributes.order.iter().filter(|one| one.is_none()).count();
+    if !attributes.order.is_empty() && places == own.len() && facts.is_empty() {
+        for (at, attribute) in attributes.order.iter().enumerate() {
+            if let Some(attribute) = attribute {
+                stored.insert(at, attribute.spelling());
+            }
+        }
+        return stored;
+    }
     stored.extend(attributes.iter().map(Attribute::spelling));
     stored.extend(facts.iter().map(Fact::spelling));
     // A list of nothing but a caller's tags keeps its order.
@@ -199,7 +224,36 @@ mod tests {
                 assert_eq!(decoded.stored_tags(), pair);
             }
         }
-        assert_eq!(Annotations::from_stored(list("b a a")).stored_tags(), list("b a a"));
+    }
+
+    #[test]
+    fn a_list_that_masking_left_unsorted_keeps_its_order_and_its_doubles() {
+        for stored in [
+            "b a a",
+            "observed [masked]",
+            "[masked] [masked] pinned",
+            "pinned b pinned choice:a a",
+        ] {
+            assert_eq!(Annotations::from_stored(list(stored)).stored_tags(), list(stored));
+        }
+        let mut unpinned = Annotations::from_stored(list("todo pinned b a"));
+        unpinned.attributes.remove(&Attribute::Pinned);
+        assert_eq!(unpinned.stored_tags(), list("todo b a"));
+        unpinned.attributes.keep_from_end_users();
+        assert_eq!(unpinned.stored_tags(), list("$audience=team a b todo"));
+    }
+
+    #[test]
+    fn a_value_that_redaction_emptied_is_kept_and_means_nothing() {
+        let stored = list("$branch= $folder= $source=");
+        let decoded = Annotations::from_stored(stored.clone());
+        let attributes = &decoded.attributes;
+        assert_eq!(
+            (attributes.branch(), attributes.folders().next(), attributes.source()),
+            (None, None, None)
+        );
+        assert_eq!(MemoryAttributes::from_tags(&stored), MemoryAttributes::default());
+        assert_eq!(decoded.stored_tags(), stored);
     }
 
     #[test]

@@ -307,6 +307,9 @@ impl LineFacts {
         if memory.annotation_count() > ENTRIES_MAX {
             memory.facts.clear();
         }
+        if !memory.facts.is_empty() {
+            memory.attributes.forget_order();
+        }
     }
 
     /// The one result of two concurrent changes, of which `self` is the newer.

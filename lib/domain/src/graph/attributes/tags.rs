@@ -176,6 +176,7 @@ impl MemoryAttributes {
             match Attribute::parse(one) {
                 Some(Attribute::Requirement) => all.insert(Attribute::Category(Category::Rule)),
                 Some(Attribute::Negated | Attribute::Reading(_)) | None => {}
+                Some(_) if extension::text(one).is_empty() => {}
                 Some(Attribute::Unknown(_)) if facts::is_fact(one) || key_of(one) == Some(OWN_TAG) => {}
                 Some(attribute) => all.insert(attribute),
             }
