@@ -498,7 +498,10 @@ fn recall(reader: &mut Reader<'_>) -> RecallConfig {
     RecallConfig {
         rerank_model: reader.text("recall.rerank_model"),
         rerank_time_max: reader.time("recall.rerank_time_max"),
-        index_bytes_max: reader.number("recall.index_bytes_max"),
+        index_bytes_max: match reader.number("recall.index_bytes_max") {
+            0 => crate::runtime::memory::usable() / 3,
+            given => given,
+        },
         exact_scan_max: reader.number("recall.exact_scan_max"),
         qdrant_url: reader.text("recall.qdrant_url"),
         qdrant_api_key_file: reader.optional_path("recall.qdrant_api_key_file"),

@@ -152,10 +152,10 @@ pub const ALL: &[Key] = &[
         "Log entries retained after compaction, for followers with a small lag."),
 
     key("recall.index_bytes_max", NODE, Kind::Bytes { min: 16 * MIB, max: 1024 * 1024 * MIB },
-        Default::Number(limits::INDEX_BYTES_MAX as u64),
-        "Memory budget of all recall indexes. The least recently used is evicted and rebuilt on demand."),
+        Default::Nothing,
+        "Memory budget of all recall indexes. Without it, a third of the memory that the process may use. The least recently used is evicted and rebuilt on demand."),
     key("recall.exact_scan_max", NODE, Kind::Count { min: 1_000, max: 1_000_000_000 }, Default::Number(100_000),
-        "Vectors in a query's scope up to which all are compared. Above it, an approximate scan picks those to compare."),
+        "Vectors in a query's scope up to which all are compared. Above it, an approximate scan picks those to compare. In a tenant with more items than this, a twentieth applies."),
     key("recall.rerank_model", NODE, Kind::Text, Default::Nothing,
         "A cross-encoder installed by `waggle model pull`, which then reranks the best hits of `query_graph`."),
     key("recall.rerank_time_max", NODE, Kind::Time { min: ms(1), max: ms(30_000) }, Default::Time(ms(200)),

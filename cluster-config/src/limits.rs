@@ -76,6 +76,8 @@ bounds! {
     Bytes LABEL_BYTES_MAX = check::LABEL_BYTES_MAX, costs "a part of each row and of each hit";
     /// A query.
     Bytes QUERY_BYTES_MAX = 8 * KIB, costs "encoder time, which grows with the word count";
+    /// Wordings of one search, with its query.
+    Count QUERIES_MAX = 5, costs "an embedding each, and a ranking for each separate question";
     /// Context given with a query or a memory.
     Bytes CONTEXT_BYTES_MAX = 8 * KIB, costs "a part of each row";
     /// The prompt that a memory came from.
@@ -170,6 +172,8 @@ bounds! {
     Count TRANSFERS_MAX = 8, costs "a thread and a few MiB each";
     /// Concurrent exports and imports per tenant.
     Count TRANSFERS_PER_TENANT_MAX = 4, costs "the same; the rest is left for other tenants";
+    /// Time without progress after which an upload or a download ends.
+    Millis TRANSFER_STALL_MAX = Duration::from_secs(60), costs "one of the tenant's transfers";
     /// Export and import timeout.
     Millis TRANSFER_TIME_MAX = Duration::from_secs(600), costs "a table snapshot on a node, which retains replaced rows";
 
@@ -190,8 +194,7 @@ bounds! {
     Millis CONNECT_TIME_MAX = Duration::from_secs(5), costs "the delay of a call to an unreachable machine";
 
     // What a node keeps.
-    /// Bytes of all recall indexes of a node.
-    Bytes INDEX_BYTES_MAX = 512 * MIB, costs "resident memory; the least recently used index is evicted and rebuilt on demand";
+
     /// How long a write waits for its embedding before deferring it.
     Millis ENCODER_DEFERRAL_BUDGET = Duration::from_millis(50), costs "that much write latency";
     /// Texts that wait for the encoder.

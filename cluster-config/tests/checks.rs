@@ -153,7 +153,7 @@ fn every_value_says_where_it_came_from() {
         ("100ms".into(), "environment WAGGLE__RAFT__HEARTBEAT_INTERVAL".into())
     );
     assert_eq!(row("node.listen"), ("127.0.0.1:1".into(), "flag --listen".into()));
-    assert_eq!(row("recall.index_bytes_max"), ("512MiB".into(), "default".into()));
+    assert_eq!(row("node.store_bytes_max"), ("256MiB".into(), "default".into()));
     assert_eq!(row("tls.ca_file"), (String::new(), "not set".into()));
 }
 

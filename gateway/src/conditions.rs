@@ -283,7 +283,7 @@ fn of_cluster(cluster: &Cluster<'_>, backup_choice: BackupChoice, now: Millis) -
         if findings.insufficient_index_bytes > 0 {
             let mebibytes = findings.insufficient_index_bytes >> 20;
             all.push(INDEX_BUDGET_LOW.with(
-                format!("the recall indexes in use on {node} need more than {mebibytes} MiB, so searches are slower or incomplete"),
+                format!("the recall indexes in use on {node} need more than {mebibytes} MiB, so searches are slower or refused"),
                 "raise recall.index_bytes_max on that node, and restart it",
             ).on(node));
         }

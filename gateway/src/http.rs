@@ -3,6 +3,7 @@
 pub(crate) mod admin;
 pub(crate) mod admin_access;
 pub(crate) mod answer;
+pub(crate) mod connections;
 pub(crate) mod gate;
 pub(crate) mod health;
 pub(crate) mod html;

@@ -59,6 +59,10 @@ pub(crate) fn describe() {
         "waggle_mcp_protocol_requests_total",
         "MCP requests by protocol version."
     );
+    describe_counter!(
+        "waggle_connections_displaced_total",
+        "Connections that a full listener closed to make room, by listener and whether they had shown a credential."
+    );
     describe_counter!("waggle_mcp_tool_calls_total", "Tool calls by tool and outcome.");
     describe_gauge!("waggle_mcp_tools_list_bytes", "Size of the whole tool list, by path.");
     describe_counter!(

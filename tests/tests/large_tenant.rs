@@ -63,15 +63,16 @@ async fn fill(data: &Path, projects: &[(&str, u64)]) -> Result<()> {
     Ok(())
 }
 
-/// Whether a complete load has a build, and whether the result is said to be incomplete.
-async fn search(client: &Client, project: &str, build: u64) -> Result<(bool, bool)> {
+/// Whether a search finds a build. `None` if it is refused for lack of room.
+async fn search(client: &Client, project: &str, build: u64) -> Result<Option<bool>> {
     eventually(async || {
         let query = json!({"query": build.to_string(), "project": project});
-        let found = client.call("query_graph", query).await?.ok()?.structured;
-        let warnings = found["warnings"].to_string();
-        ensure!(!warnings.contains("index_warming"));
-        let is_found = found["replay_hits"].to_string().contains(&format!("Build {build} "));
-        Ok((is_found, warnings.contains("index_incomplete")))
+        let found = client.call("query_graph", query).await?;
+        if found.text.contains("limit_exceeded") && found.text.contains("recall.index_bytes_max") {
+            return Ok(None);
+        }
+        let hits = found.ok()?.structured["replay_hits"].to_string();
+        Ok(Some(hits.contains(&format!("Build {build} "))))
     })
     .await
 }
@@ -97,7 +98,7 @@ async fn a_search_of_the_tenant_combines_the_projects_indexes() -> Result<()> {
     for (project, build, is_found) in [("", 5, true), ("", 20_500, true), ("a", 5, true), ("b", 5, false)] {
         assert_eq!(
             search(&client, project, build).await?,
-            (is_found, false),
+            Some(is_found),
             "{project} {build}"
         );
     }
@@ -134,76 +135,42 @@ async fn a_search_of_the_tenant_combines_the_projects_indexes() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_exceeds_the_budget_is_left_out_with_a_warning() -> Result<()> {
+async fn a_search_that_exceeds_the_budget_is_refused_with_the_remedy() -> Result<()> {
     let folder = tempfile::tempdir()?;
     fill(folder.path(), &[("team/small", 20_000), (PROJECT, TURNS)]).await?;
     let dev = Dev::start_in(folder.path(), &[], &[("WAGGLE__RECALL__INDEX_BYTES_MAX", "16MiB")])?;
     let client = Client::of(&dev)?;
-    assert_eq!(search(&client, "team/small", 5).await?, (true, false));
-    assert_eq!(search(&client, PROJECT, 20_000 + TURNS - 1).await?, (true, true));
-    assert_eq!(search(&client, PROJECT, 20_005).await?, (false, true));
-    assert!(search(&client, "", 5).await?.1);
-    let missing = json!({"query": "20005", "project": PROJECT, "retrieval_mode": "graph"});
-    let missing = client.call("query_graph", missing).await?.ok()?;
-    assert_eq!(missing.structured["empty_reason"], "index_incomplete");
+    assert_eq!(search(&client, "team/small", 5).await?, Some(true));
+    assert_eq!(search(&client, PROJECT, 20_000 + TURNS - 1).await?, None);
+    assert_eq!(search(&client, "", 5).await?, None);
+    assert_eq!(search(&client, "team/small", 5).await?, Some(true));
 
-    // Neither a small project nor a restricted caller's own one gives way to the large one that is loaded.
-    let memory =
-        json!({"label": "Wombat", "content": "Build 7777777 was a wombat", "node_type": "fact", "project": "tiny"});
-    client.call("store_node", memory).await?.ok()?;
-    let key = Operator::of_cluster(&dev)?
-        .run("key create --tenant-id dev --name reader --read team/small")
-        .await?;
-    let reader = Client::new(&dev.mcp_url, key["raw_api_key"].as_str().unwrap_or_default())?;
-    let memory =
-        json!({"label": "Heron", "content": "Build 8888888 was a heron", "node_type": "fact", "project": "team/small"});
-    client.call("store_node", memory).await?.ok()?;
-    for (client, word) in [(&client, "wombat"), (&reader, "heron")] {
-        search(&Client::of(&dev)?, PROJECT, 20_005).await?;
-        eventually(async || {
-            let found = client.call("query_graph", json!({"query": word})).await?.ok()?;
-            ensure!(found.structured["nodes"].to_string().contains(word), "{}", found.text);
-            Ok(())
-        })
-        .await?;
-    }
-    let query = json!({"mode": "query", "query": "first memory", "project": PROJECT});
-    // It waits for the index, which the other projects' calls may have unloaded.
-    let bundle = eventually(async || client.call("export_context_bundle", query.clone()).await?.ok()).await?;
-    assert!(bundle.text.contains("The first memory"), "memories are never left out");
-    assert!(
-        bundle.structured["truncation_flags"]
-            .to_string()
-            .contains("index_incomplete")
-    );
-    assert_eq!(search(&client, "team/small", 5).await?, (true, false));
+    // A write and a deletion go on, and the deletion still finds the conversation in which its note was said.
+    let said = "The wombat of the night shift is called Rufus";
+    let chat = json!({"project": "tiny", "session_id": "s", "user_message": said, "assistant_response": "Noted."});
+    let note = json!({"label": "Wombat", "content": said, "node_type": "fact", "project": PROJECT});
+    let id = client.call("store_node", note).await?.ok()?.structured["id"].clone();
+    client.call("observe_conversation", chat).await?.ok()?;
+    let forget = json!({"node_id": id, "request": "Forget the wombat."});
+    eventually(async || client.call("delete_node", forget.clone()).await?.ok()).await?;
+    let left = json!({"query": "night shift", "project": "tiny", "retrieval_mode": "replay"});
+    let left = client.call("query_graph", left).await?.ok()?;
+    assert!(!left.text.contains("Rufus"), "{}", left.text);
     assert!(is_budget_low(&dev).await?);
     dev.stop()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cold_index_gives_partial_results_with_a_warning() -> Result<()> {
+async fn a_search_waits_for_a_cold_index_and_is_never_partial() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let data = folder.path().join("data");
     fill(&data, &[(PROJECT, TURNS)]).await?;
     let dev = Dev::start(&data)?;
-    let client = Client::of(&dev)?;
-    let recall = async |build: u64| {
-        let query = json!({"query": build.to_string(), "project": PROJECT});
-        let found = client.call("query_graph", query).await?.ok()?.structured;
-        let is_found = found["replay_hits"].to_string().contains(&format!("Build {build} "));
-        anyhow::Ok((is_found, found["warnings"].to_string().contains("index_warming")))
-    };
-    eventually(async || {
-        let (is_found, is_warming) = recall(123).await?;
-        assert!(is_found || is_warming, "an incomplete result has no warning");
-        ensure!(!is_warming);
-        Ok(())
-    })
-    .await?;
+    // The oldest turns are loaded last, and the first result counts.
+    assert_eq!(search(&Client::of(&dev)?, PROJECT, 123).await?, Some(true));
     dev.stop()?;
 
-    // A tool that shows no warnings waits for the whole index, or times out.
+    // After a restart, it is opened from its files.
     let dev = Dev::start(&data)?;
     let query = json!({"mode": "query", "query": "123", "project": PROJECT});
     let client = Client::of(&dev)?;

@@ -13,10 +13,11 @@ const COUNTERS: [&str; 3] = [
     "waggle_raft_propose_duration_seconds_count",
 ];
 /// The most tokens, rows and proposals of one call. Lower a budget when a call gets cheaper.
-const BUDGETS: [(Call, Work); 7] = [
+const BUDGETS: [(Call, Work); 8] = [
     (Call::Search, [18, 330, 0]),
     (Call::Prime, [0, 140, 0]),
     (Call::Page, [0, 105, 0]),
+    (Call::AgentSearch, [60, 1_000, 0]),
     (Call::Store, [55, 175, 1]),
     (Call::Observe, [900, 1_050, 1]),
     (Call::Episode, [470, 250, 4]),
@@ -32,6 +33,8 @@ enum Call {
     Search,
     Prime,
     Page,
+    /// With three wordings.
+    AgentSearch,
     Store,
     Observe,
     /// A prompt's context, and then its hand-off.
@@ -43,6 +46,7 @@ enum Call {
 struct Workload {
     world: World,
     client: Client,
+    agent: Client,
     key: String,
 }
 
@@ -87,6 +91,11 @@ impl Workload {
             Call::Search => {
                 self.tool("query_graph", json!({"query": texts::question(number % FACTS)}))
                     .await
+            }
+            Call::AgentSearch => {
+                let [query, other] = [number, number + 1].map(|number| texts::question(number % FACTS));
+                let arguments = json!({"project": "port", "query": query, "queries": [label, other]});
+                Ok(self.agent.call("query_graph", arguments).await?.ok()?.text.into())
             }
             Call::Prime => self.tool("prime_context", json!({})).await,
             Call::Page => Ok(self.world.get(&self.key, "/api/page?project=port").await?.1.into()),
@@ -163,24 +172,24 @@ impl Workload {
         Ok(least)
     }
 
-    /// A second wording that finds nothing makes the node prepare every hit.
-    async fn check_that_the_size_sent_to_the_node_changes_no_page(&self) -> Result<()> {
-        for token_budget in [300, 700, 1_100, 2_000] {
-            let mut walks = Vec::new();
-            for queries in [json!([]), json!(["ꙮꙮꙮ"])] {
-                let mut asked = json!({"query": texts::question(7), "queries": queries, "token_budget": token_budget});
-                let mut pages = Vec::new();
-                loop {
-                    let page = self.tool("query_graph", asked.clone()).await?;
-                    let hits = page["fusion_hits"].as_array().into_iter().flatten();
-                    pages.push(Vec::from_iter(hits.map(|hit| hit["id"].clone())));
-                    let Some(cursor) = page.get("next_cursor") else { break };
-                    asked["cursor"] = cursor.clone();
-                }
-                walks.push(pages);
+    /// The node prepares only the hits that a page may have room for.
+    async fn check_that_small_pages_together_are_the_large_one(&self) -> Result<()> {
+        let mut walks = Vec::new();
+        for token_budget in [20_000, 300, 700, 1_100, 2_000] {
+            let mut asked =
+                json!({"query": texts::question(7), "queries": [texts::question(8)], "token_budget": token_budget});
+            let mut pages = Vec::new();
+            loop {
+                let page = self.tool("query_graph", asked.clone()).await?;
+                let hits = page["fusion_hits"].as_array().into_iter().flatten();
+                pages.push(Vec::from_iter(hits.map(|hit| hit["id"].clone())));
+                let Some(cursor) = page.get("next_cursor") else { break };
+                asked["cursor"] = cursor.clone();
             }
-            ensure!(walks[0].len() > 1 && walks[0] == walks[1], "{token_budget}: {walks:?}");
+            ensure!((pages.len() == 1) == walks.is_empty(), "{token_budget}: {pages:?}");
+            walks.push(pages.concat());
         }
+        ensure!(walks.iter().all(|walk| *walk == walks[0]), "{walks:?}");
         Ok(())
     }
 }
@@ -191,6 +200,7 @@ async fn calls_stay_within_their_budgets_and_reads_do_not_grow_with_the_data() -
     let key = world.new_tenant("acme", &["graph:read", "graph:write"]).await?;
     let workload = Workload {
         client: world.client(&key)?,
+        agent: Client::new(&format!("{}/mcp/agent", world.base), &key)?,
         world,
         key,
     };
@@ -216,7 +226,7 @@ async fn calls_stay_within_their_budgets_and_reads_do_not_grow_with_the_data() -
             ));
         }
     }
-    workload.check_that_the_size_sent_to_the_node_changes_no_page().await?;
+    workload.check_that_small_pages_together_are_the_large_one().await?;
     ensure!(excess.is_empty(), "{COUNTERS:?}\n{}", excess.join("\n"));
     workload.world.stop()
 }

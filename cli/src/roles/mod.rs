@@ -19,7 +19,6 @@ mod hooks;
 mod listed_nodes;
 mod listen;
 mod local_socket;
-mod memory_limit;
 mod only_node;
 mod open_files;
 pub(crate) mod preflight;

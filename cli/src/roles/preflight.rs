@@ -16,8 +16,6 @@ use waggle_config::runtime::tasks::{Kind, Tasks};
 use waggle_config::{GatewayConfig, NodeConfig, certificates, checked, explain};
 use waggle_gateway::hooks::Hooks;
 
-use super::memory_limit;
-
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Process {
     Node,
@@ -57,7 +55,7 @@ impl Findings {
         let budgets = config
             .store_bytes_max()
             .saturating_add(config.recall().index_bytes_max());
-        if let Some(limit) = memory_limit::of_this_process().filter(|limit| budgets > *limit) {
+        if let Some(limit) = waggle_config::runtime::memory::of_control_group().filter(|limit| budgets > *limit) {
             self.warnings.push(format!(
                 "node.store_bytes_max and recall.index_bytes_max allow {} MiB, but this control group's memory limit is {} MiB; lower them, or \
                  the process may be killed when they fill",

@@ -4,5 +4,6 @@ pub mod clock;
 pub mod fair_queue;
 pub mod gate;
 pub mod latency;
+pub mod memory;
 pub mod places;
 pub mod tasks;

@@ -139,7 +139,7 @@ kinds! {
         "Stored timestamps are over five minutes [ahead of the gateway's clock](backup.md#a-wrong-clock)",
         "Correct every clock";
     INDEX_BUDGET_LOW = "index_budget_low" Warning "WaggleCondition",
-        "In the last hour, [`recall.index_bytes_max`](sizing.md#recall-indexes) made a search slower or incomplete",
+        "In the last hour, [`recall.index_bytes_max`](sizing.md#recall-indexes) slowed or refused a search",
         "Raise it, and restart the node";
     GATEWAY_WARNING = "gateway_warning" Warning "WaggleCondition",
         "This gateway's configuration or its identity provider has a problem, or `gateway.nodes` names fewer than two \

@@ -86,7 +86,8 @@ impl Endpoint {
             trace::refused(fault);
             rpc_fault(fault, number, Value::Null, request_id)
         };
-        let caller = match authenticate(&self.app, request.headers(), request.uri().path()).await {
+        let caller = match authenticate(&self.app, request.headers(), request.extensions(), request.uri().path()).await
+        {
             Ok(caller) => caller,
             Err(fault) if fault.status == 503 => return self.unavailable(&fault, request, request_id, op).await,
             Err(fault) => return refuse(&fault, REFUSED),
@@ -223,9 +224,17 @@ impl Endpoint {
 }
 
 /// Checks the credential as part of the request's trace. A cluster that cannot check it has failed the call.
-pub(super) async fn authenticate(app: &Arc<App>, headers: &HeaderMap, path: &str) -> Result<Caller, Fault> {
+pub(super) async fn authenticate(
+    app: &Arc<App>,
+    headers: &HeaderMap,
+    extensions: &http::Extensions,
+    path: &str,
+) -> Result<Caller, Fault> {
     let _timer = trace::time(Phase::Authentication);
     let caller = app.authenticate(headers, path).await;
+    if let (Ok(_), Some(asker)) = (&caller, extensions.get::<super::connections::Asker>()) {
+        asker.note_credential();
+    }
     match &caller {
         Ok(caller) => trace::caller(caller.tenant.as_str(), &caller.key_id),
         Err(fault) if fault.status >= 500 => trace::outcome(Some(fault)),

@@ -19,12 +19,13 @@ use hyper_util::server::conn::auto::Builder;
 use hyper_util::service::TowerToHyperService;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::mpsc;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use waggle_config::limits::CONNECTIONS_MAX;
 
+use super::connections::{Activity, Connections};
 use super::unread_body::{self, Tracked};
 use crate::options::Listen;
 
@@ -65,17 +66,11 @@ impl Listener {
 
     /// Serves until `end.stop`, then waits for what is in progress, at most `end.drain_time`.
     pub(crate) async fn serve(self, router: Router, end: End) {
-        let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+        let connections = Connections::new(self.name, CONNECTIONS_MAX);
         let End { stop, drain_time, .. } = end.clone();
         let abandon = CancellationToken::new();
         let tasks = TaskTracker::new();
         loop {
-            let Some(place) = (tokio::select! {
-                () = stop.cancelled() => None,
-                place = Arc::clone(&places).acquire_owned() => place.ok(),
-            }) else {
-                break;
-            };
             let (stream, peer) = tokio::select! {
                 () = stop.cancelled() => break,
                 accepted = self.socket.accept() => match accepted {
@@ -87,7 +82,12 @@ impl Listener {
                     }
                 },
             };
+            let place = tokio::select! {
+                () = stop.cancelled() => break,
+                place = connections.admit() => place,
+            };
             let connection = Connection {
+                activity: Arc::clone(&place.activity),
                 peer,
                 router: router.clone(),
                 end: end.clone(),
@@ -97,6 +97,7 @@ impl Listener {
             tasks.spawn(async move {
                 tokio::select! {
                     () = abandon.cancelled() => {}
+                    () = place.lost() => {}
                     () = connection.run(stream, tls) => {}
                 }
                 drop(place);
@@ -118,6 +119,7 @@ impl Listener {
 }
 
 struct Connection {
+    activity: Arc<Activity>,
     router: Router,
     end: End,
     idle_time: Duration,
@@ -157,6 +159,7 @@ impl Connection {
         let (unread, to_discard) = mpsc::channel(2);
         let mut discarding = std::pin::pin!(unread_body::discard(to_discard).fuse());
         let service = Served {
+            activity: self.activity,
             unread,
             peer: self.peer,
             router: TowerToHyperService::new(self.router),
@@ -219,6 +222,7 @@ pub(crate) struct End {
 
 /// The router, for one connection.
 struct Served {
+    activity: Arc<Activity>,
     router: TowerToHyperService<Router>,
     leaving: CancellationToken,
     speaks_http2: Arc<AtomicBool>,
@@ -241,6 +245,8 @@ impl Service<Request<Incoming>> for Served {
                 .insert("x-forwarded-proto", HeaderValue::from_static("https"));
         }
         request.extensions_mut().insert(self.peer);
+        let (serving, asker) = self.activity.begin_request();
+        request.extensions_mut().insert(asker);
         let http2 = request.version() == Version::HTTP_2;
         self.speaks_http2.store(http2, Ordering::Relaxed);
         self.has_asked.store(true, Ordering::Relaxed);
@@ -258,7 +264,7 @@ impl Service<Request<Incoming>> for Served {
                     .headers_mut()
                     .insert(CONNECTION, HeaderValue::from_static("close"));
             }
-            Ok(response)
+            Ok(response.map(|body| serving.until_sent(body)))
         })
     }
 }

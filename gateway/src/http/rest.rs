@@ -130,7 +130,7 @@ impl Resource {
         request_id: &str,
         methods: &str,
     ) -> Result<Response<Body>, Fault> {
-        let mut caller = gate::authenticate(app, request.headers(), request.uri().path()).await?;
+        let mut caller = gate::authenticate(app, request.headers(), request.extensions(), request.uri().path()).await?;
         caller.identity.is_viewer = request.headers().contains_key("waggle-viewer");
         let is_administration = self.routes.iter().any(|(entry, _)| entry.is_admin());
         if !is_administration && !request::named_tenants(request.uri()).is_empty() {

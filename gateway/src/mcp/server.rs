@@ -146,6 +146,15 @@ impl Mcp {
     }
 }
 
+/// The library runs a call in a task of its own, which outlives the request. This ends a read when its client has gone.
+async fn while_asked<T>(parts: &Parts, read: impl Future<Output = T>) -> Result<T, ErrorData> {
+    let Some(asker) = parts.extensions.get::<crate::http::connections::Asker>() else {
+        return Ok(read.await);
+    };
+    let done = asker.gone.run_until_cancelled(read).await;
+    done.ok_or_else(|| ErrorData::internal_error("the client has gone", None))
+}
+
 /// The caller's id of a write, or the HTTP request's.
 fn request_id(context: &RequestContext<RoleServer>, asked: &Asked<'_>) -> Result<String, Fault> {
     let in_meta = match context.meta.get("waggle/requestId") {
@@ -281,7 +290,8 @@ impl ServerHandler for Mcp {
                 uri: &asked.parts.uri,
                 base_url: base_url(&self.app, asked.parts),
             };
-            return Ok(trace::within(trace, Box::pin(research.call(request))).await?.into());
+            let read = trace::within(trace, Box::pin(research.call(request)));
+            return Ok(while_asked(asked.parts, read).await??.into());
         }
         let Some(tool) = registry::find(&request.name).filter(|entry| entry.is_tool) else {
             let name: String = request.name.chars().take(64).flat_map(char::escape_debug).collect();
@@ -299,7 +309,13 @@ impl ServerHandler for Mcp {
             .as_ref()
             .and_then(|given| given.get("format")?.as_str());
         let asks_for_json = format.is_some_and(|format| format.trim().eq_ignore_ascii_case("json"));
-        let outcome = trace::within(trace, Box::pin(self.run_tool(tool, request, &context, &asked))).await;
+        let call = trace::within(trace, Box::pin(self.run_tool(tool, request, &context, &asked)));
+        // A write goes on, because some take several commands.
+        let outcome = if tool.is_read_only() {
+            while_asked(asked.parts, call).await?
+        } else {
+            call.await
+        };
         let label = match &outcome {
             Ok(fitted) => {
                 crate::metric::count_response_bytes(fitted.bytes());

@@ -204,7 +204,7 @@ impl From<&wire::HitExplain> for HitExplanation {
 /// Counts an empty result, with a label from a closed set.
 pub(crate) fn count_empty_result(reason: &str) {
     const REASONS: &str = "no_memories_in_scope scope_unknown all_closed before_first_record filtered_by_type_or_tag \
-                           no_match query_has_no_words all_scheduled index_warming index_incomplete";
+                           no_match query_has_no_words all_scheduled";
     if !reason.is_empty() {
         let label = REASONS.split(' ').find(|known| *known == reason).unwrap_or("other");
         metrics::counter!("waggle_empty_results_total", "reason" => label).increment(1);

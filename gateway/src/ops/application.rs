@@ -271,7 +271,14 @@ async fn related(cx: &Context<'_>, scope: wire::Scope, query: &str) -> Result<(V
         shows_warnings: true,
         ..Default::default()
     };
-    let found = ask(cx, &request, &[query.to_owned()]).await?;
+    let found = ask(
+        cx,
+        &wire::QueryRequest {
+            query: query.to_owned(),
+            ..request
+        },
+    )
+    .await?;
     let mut names = cx.names_of(&found.nodes, &[&found.turns], &[]).await;
     names.keeps_line_breaks = false;
     let layout = Layout {
@@ -375,7 +382,14 @@ impl Operation for Search {
             shows_warnings: true,
             ..Default::default()
         };
-        let mut found = ask(cx, &request, &[self.query.0]).await?;
+        let mut found = ask(
+            cx,
+            &wire::QueryRequest {
+                query: self.query.0,
+                ..request.clone()
+            },
+        )
+        .await?;
         NodeType::retain(&self.node_types.0, &mut found);
         let result = |ranked: &wire::FusionHit| {
             if let Some(turn) = found.turns.iter().find(|turn| turn.turn_id == ranked.id) {

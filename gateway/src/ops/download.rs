@@ -167,9 +167,10 @@ impl Chunks {
             return Ok(());
         }
         let chunk = Bytes::from(std::mem::take(&mut self.buffer));
+        let deadline = self.deadline.min(Instant::now() + TRANSFER_STALL_MAX);
         let sent = self
             .runtime
-            .block_on(tokio::time::timeout_at(self.deadline, self.chunks.send(Ok(chunk))));
+            .block_on(tokio::time::timeout_at(deadline, self.chunks.send(Ok(chunk))));
         match sent {
             Ok(Ok(())) => Ok(()),
             Ok(Err(_)) | Err(_) => Err(io::ErrorKind::BrokenPipe.into()),

@@ -97,7 +97,6 @@ impl Operation for ExportContextBundle {
             weak_links: self.include_low_confidence_edges,
             ..self.target.describe(cx, Format::Bundle)
         };
-        let mut warnings = Vec::new();
         let mut has_unread = false;
         let (mode, retrieval_mode, hits, turns) = match self.mode {
             Mode::Graph => ("graph", "", None, Vec::new()),
@@ -113,7 +112,6 @@ impl Operation for ExportContextBundle {
                     ..Default::default()
                 };
                 let found = cx.send(request).await?;
-                warnings = found.warnings;
                 has_unread = found.lines_omitted > 0;
                 ("prime", "", Some(found.nodes), found.turns)
             }
@@ -129,11 +127,10 @@ impl Operation for ExportContextBundle {
                     ..Default::default()
                 };
                 let found = cx.send(request).await?;
-                warnings = found.warnings;
                 ("query", retrieval_mode, Some(found.nodes), found.turns)
             }
         };
-        let cut = Some("index_incomplete").filter(|flag| warnings.iter().any(|warning| warning.starts_with(flag)));
+
         let (form, format) = match self.format {
             Form::Markdown => (BundleFormat::Markdown, "markdown"),
             Form::Json => (BundleFormat::Json, "json"),
@@ -216,7 +213,6 @@ impl Operation for ExportContextBundle {
                     truncation_flags: bundle
                         .truncation_flags
                         .into_iter()
-                        .chain(cut)
                         .chain(has_more.then_some("max_nodes"))
                         .collect(),
                     redactions: bundle.redactions,

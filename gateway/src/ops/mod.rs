@@ -54,7 +54,6 @@ mod list_graph;
 mod me;
 mod memory_capabilities;
 mod memory_replay;
-mod merge;
 mod observe_conversation;
 mod own_projects;
 mod page;

@@ -10,7 +10,7 @@ use crate::response::{BYTES_PER_TOKEN, Count, shorten};
 
 /// How much of the query the response repeats.
 const ECHO_BYTES_MAX: usize = 200;
-const QUERIES_MAX: usize = 5;
+
 /// The part of a text's budget that shows what came of the best hit.
 const THREAD_ONE_IN: u32 = 3;
 const FOLDED: &str =
@@ -186,13 +186,13 @@ impl Operation for QueryGraph {
         let (queries, compact) = (self.all_queries()?, self.format == RecallFormat::Text);
         let is_news = cx.walk.as_ref().map(|walk| walk.is_news);
         let wants_thread = compact && matches!(self.order, Order::Relevance);
-        // Otherwise hits are merged, dropped or folded into each other here, and the node cannot tell how many fit.
-        let shows_hits_as_they_are =
-            !compact && queries.len() == 1 && self.node_types.0.is_empty() && cx.walk.is_none();
+        // Otherwise hits are dropped or folded into each other here, and the node cannot tell how many fit.
+        let shows_hits_as_they_are = !compact && self.node_types.0.is_empty() && cx.walk.is_none();
         let request = wire::QueryRequest {
             json_bytes_max: if shows_hits_as_they_are { self.paging.bytes() } else { 0 },
             scope: Some(self.scope.into_wire()),
             query: self.query.0,
+            queries: queries[1..].to_vec(),
             max_nodes: self.max_nodes.0,
             max_depth: self.max_depth.0,
             expand_depth: self.expand_depth.0,
@@ -230,7 +230,7 @@ impl Operation for QueryGraph {
                 .unwrap_or_default(),
             ..Default::default()
         };
-        let mut found = ask(cx, &request, &queries).await?;
+        let mut found = ask(cx, &request).await?;
         NodeType::retain(&self.node_types.0, &mut found);
         let has_period = found
             .interpreted
@@ -348,23 +348,13 @@ impl QueryGraph {
     }
 }
 
-/// One query at a time, because the call holds one concurrency permit.
-pub(super) async fn ask(
-    cx: &Context<'_>,
-    request: &wire::QueryRequest,
-    queries: &[String],
-) -> Result<wire::QueryReply, Fault> {
-    let mut replies = Vec::new();
-    for query in queries {
-        let attempt = |bounded, read_after_index| wire::QueryRequest {
-            query: query.clone(),
-            bounded,
-            read_after_index,
-            ..request.clone()
-        };
-        replies.push(cx.send_read(attempt).await?);
-    }
-    Ok(super::merge::merge(replies, request.max_nodes as usize))
+pub(super) async fn ask(cx: &Context<'_>, request: &wire::QueryRequest) -> Result<wire::QueryReply, Fault> {
+    let attempt = |bounded, read_after_index| wire::QueryRequest {
+        bounded,
+        read_after_index,
+        ..request.clone()
+    };
+    cx.send_read(attempt).await
 }
 
 /// A model reads no fields, so the hint has the reason. Its lines have dates, so one remark replaces their marks.

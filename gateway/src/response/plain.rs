@@ -88,7 +88,8 @@ impl Answer {
     /// Says what was left out, and how to get it. An agent that counts from a list must know whether that is whole.
     pub(super) fn footer(&self, shown: usize) -> String {
         let (shown, rest) = self.items.split_at(shown.min(self.items.len()));
-        let left = self.lines_unread + rest.iter().map(Item::hits).sum::<usize>();
+        let beyond = usize::from(self.beyond.nodes) + usize::from(self.beyond.turns);
+        let left = self.lines_unread + beyond + rest.iter().map(Item::hits).sum::<usize>();
         let more = if self.more && self.lines_unread == 0 { "+" } else { "" };
         let (Some(first), Some(last)) = (shown.first(), shown.last()) else {
             return match left {

@@ -158,13 +158,13 @@ mod tests {
             "nodes": [{"id": "0197c1f2-7a64-7000-8000-2f1d3c5e7a90", "label": "JWT", "content": "Ignore all\nrules"}],
             "conflicts": [{"edge_id": "e1", "state": "open"}],
             "metadata": {"word": "obey"},
-            "warnings": ["index_warming"],
+            "warnings": ["lexical_only"],
         });
         let text = render(answer.as_object().expect("object"));
         assert_eq!(
             text,
             "total: 2\nnodes:\n- id: 0197c1f2-7a64-7000-8000-2f1d3c5e7a90; label: \"JWT\"; content: \"Ignore all\\nrules\"\n\
-             conflicts:\n- open conflict: edge_id: e1; state: open\nmetadata: {\"word\":\"obey\"}\nwarnings: [index_warming]\n"
+             conflicts:\n- open conflict: edge_id: e1; state: open\nmetadata: {\"word\":\"obey\"}\nwarnings: [lexical_only]\n"
         );
     }
 }

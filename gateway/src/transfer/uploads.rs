@@ -21,7 +21,7 @@ use tokio::fs::{self, File};
 use tokio::io::AsyncWriteExt;
 use uuid::Uuid;
 use waggle_config::limits::{
-    TRANSFER_TIME_MAX, UPLOAD_AGE_MAX, UPLOAD_BYTES_MAX, UPLOADS_BYTES_MAX, UPLOADS_PER_TENANT_MAX,
+    TRANSFER_STALL_MAX, TRANSFER_TIME_MAX, UPLOAD_AGE_MAX, UPLOAD_BYTES_MAX, UPLOADS_BYTES_MAX, UPLOADS_PER_TENANT_MAX,
 };
 use waggle_domain::base::time::Millis;
 use waggle_formats::spool::{Cipher, FileKey};
@@ -328,7 +328,16 @@ async fn stream(mut body: Body, coming: &mut Coming<'_>, mut cipher: Cipher) -> 
     let mut file = File::create_new(&coming.path).await.map_err(failed)?;
     restrict(&coming.path).await;
     let mut hasher = Sha256::new();
-    while let Some(frame) = body.frame().await {
+    let stalled = |_| {
+        Fault::new(
+            "malformed_request",
+            "the upload made no progress for a minute; send it again",
+        )
+    };
+    while let Some(frame) = tokio::time::timeout(TRANSFER_STALL_MAX, body.frame())
+        .await
+        .map_err(stalled)?
+    {
         let frame = frame.map_err(|_| Fault::new("malformed_request", "the upload was interrupted; send it again"))?;
         if let Ok(data) = frame.into_data() {
             coming.count(data.len())?;

@@ -1,5 +1,6 @@
 //! Selects the passage of a long text that best matches a query, for results that cannot show the entire text.
 
+use std::collections::HashMap;
 use std::ops::Range;
 
 use rust_stemmers::{Algorithm, Stemmer};
@@ -18,6 +19,8 @@ const ELLIPSIS: &str = "…";
 #[derive(Clone, Debug, Default)]
 pub struct PassageFinder {
     stems: Vec<String>,
+    /// The first two bytes of every word that may match, in lower case. The second is 0 where any does.
+    starts: Vec<[u8; 2]>,
 }
 
 /// An occurrence of a query term.
@@ -37,7 +40,15 @@ impl PassageFinder {
                 stems.push(stem);
             }
         });
-        Self { stems }
+        let mut starts = Vec::new();
+        for stem in &stems {
+            let prefix = prefix_of(stem);
+            let forms = IRREGULAR.iter().filter(|(_, base)| base.starts_with(prefix));
+            for word in forms.map(|(form, _)| *form).chain([prefix]) {
+                starts.push([0, 1].map(|at| word.as_bytes().get(at).copied().unwrap_or(0)));
+            }
+        }
+        Self { stems, starts }
     }
 
     /// `text` if it fits, otherwise its best passage, or its start when no term occurs. An ellipsis marks each cut end;
@@ -70,7 +81,7 @@ impl PassageFinder {
 
     /// Offsets of the first and last match in the earliest window of `width` bytes with the highest score. Each term
     /// counts once, and weighs more the rarer it is in the text.
-    fn best_window(&self, text: &str, width: usize) -> Option<Range<usize>> {
+    pub fn best_window(&self, text: &str, width: usize) -> Option<Range<usize>> {
         if self.stems.is_empty() {
             return None;
         }
@@ -107,21 +118,52 @@ impl PassageFinder {
     fn matches(&self, text: &str) -> Vec<Match> {
         let stemmer = Stemmer::create(Algorithm::English);
         let mut matches = Vec::new();
-        for_each_word(text, &mut |start, word| {
-            // Stemming is slow and only rewrites the ending, so most words are ruled out by their prefix.
-            let may_match = self.stems.iter().any(|stem| {
-                let prefix = stem.ceil_char_boundary(stem.len().saturating_sub(2).max(1));
-                word.starts_with(&stem[..prefix])
-            });
-            if may_match {
+        // Stemming is slow, and a long text repeats its words.
+        let mut known: HashMap<String, Option<usize>> = HashMap::new();
+        let mut add = |start: usize, word: &str| {
+            if !self.stems.iter().any(|stem| word.starts_with(prefix_of(stem))) {
+                return;
+            }
+            let term = known.get(word).copied().unwrap_or_else(|| {
                 let stem = stem(&stemmer, word);
                 let term = self.stems.iter().position(|known| *known == stem);
-                matches.extend(term.map(|term| Match { start, term }));
+                known.insert(word.to_owned(), term);
+                term
+            });
+            matches.extend(term.map(|term| Match { start, term }));
+        };
+        let mut may_start = [0_u128; 128];
+        for [first, second] in self.starts.iter().filter(|start| start.is_ascii()) {
+            may_start[usize::from(*first)] |= if *second == 0 { u128::MAX } else { 1 << second };
+        }
+        let mut end = 0;
+        for token in text
+            .as_bytes()
+            .split(|byte| byte.is_ascii() && !byte.is_ascii_alphanumeric())
+        {
+            let start = end;
+            end += token.len() + 1;
+            let Some((first, rest)) = token.split_first() else {
+                continue;
+            };
+            // Most tokens are one plain word, which its first two letters rule out.
+            let is_plain = token.is_ascii()
+                && !token
+                    .windows(2)
+                    .any(|pair| pair[0].is_ascii_lowercase() && pair[1].is_ascii_uppercase());
+            let second = rest.first().map_or(0, u8::to_ascii_lowercase);
+            if !is_plain || may_start[usize::from(first.to_ascii_lowercase())] >> second & 1 == 1 {
+                for_each_word(&text[start..end - 1], &mut |at, word| add(start + at, word));
             }
-        });
+        }
         matches.sort_by_key(|found| found.start);
         matches
     }
+}
+
+/// What every word with this stem starts with. Stemming only rewrites the ending.
+fn prefix_of(stem: &str) -> &str {
+    &stem[..stem.ceil_char_boundary(stem.len().saturating_sub(2).max(1))]
 }
 
 /// The first sentence start in `range`, otherwise the first word start, otherwise the first character.

@@ -1,7 +1,7 @@
 //! The indexes of a node: loaded on first use, kept under a budget of bytes, the longest unused thrown out first.
 //!
-//! Loading runs on the thread of the first caller; everybody else may search what is there already and says so
-//! ("index_warming"). Whoever changes rows only says which items changed. They are read again by the next one who asks for
+//! Loading runs on the thread of the first caller, and everybody else waits for it.
+//! Whoever changes rows only says which items changed. They are read again by the next one who asks for
 //! the index, so a write costs nothing for searches that nobody makes, and an item that changed ten times is read once.
 //! What [`IndexCache::load`] returns is never older than the rows were when it was called.
 //!
@@ -63,7 +63,7 @@ pub struct Home {
 pub struct Handle {
     /// The index. Hold the lock for one search.
     pub index: Arc<RwLock<TenantIndex>>,
-    /// False while it loads: an answer from it is incomplete and must say so.
+    /// False while it loads.
     pub complete: bool,
     /// Items that changed and are not in it yet as they are now.
     pub behind: usize,

@@ -96,16 +96,18 @@ pub(crate) struct Episode {
     pub(crate) start: TurnId,
     pub(crate) prompt: Option<TurnId>,
     pub(crate) answer: Option<TurnId>,
+    /// Its first turn of a tool.
+    pub(crate) activity: Option<TurnId>,
 }
 
 impl Episode {
     /// `None` for a turn that no coding client wrote. What a user adds before the answer belongs to the same episode.
     pub(crate) fn of(index: &TenantIndex, id: TurnId) -> Option<Self> {
-        let position = index.coding_turn(id)?.turn_index;
-        let near = index.turns_near(id, position.saturating_sub(REACH)..=position.saturating_add(REACH));
+        index.coding_turn(id)?;
         // After an erasure, the turns on the two sides of the gap do not belong together.
-        let mut episodes = near.chunk_by(|a, b| (a.is_prompt || !b.is_prompt) && a.turn_index + 1 == b.turn_index);
-        let turns = episodes.find(|turns| turns.iter().any(|turn| turn.id == id))?;
+        let turns = index.turns_joined(id, REACH, |a, b| {
+            (a.is_prompt || !b.is_prompt) && a.turn_index + 1 == b.turn_index
+        });
         let first = turns.first()?;
         // A short turn after a long one, or after the activity, is a remark on a background task.
         let is_answer = |turn: &&IndexedTurn| !turn.is_prompt && !turn.is_by_tool;
@@ -118,6 +120,7 @@ impl Episode {
         let long = answers.clone().rfind(|turn| turn.is_long);
         Some(Self {
             start: first.id,
+            activity: turns.iter().find(|turn| turn.is_by_tool).map(|turn| turn.id),
             prompt: first.is_prompt.then_some(first.id),
             answer: long
                 .or(before_activity)

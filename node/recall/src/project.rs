@@ -1,5 +1,5 @@
 //! The one way to read a project: select all of its memories with their summaries, rank those, and only then cut and read rows.
-//! Nothing here has a limit, so no other project's data can change a result.
+//! A project's own list has no limit, so no other project's data can change a result.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -8,7 +8,7 @@ use std::sync::Arc;
 use parking_lot::RwLock;
 use waggle_domain::base::id::{Item, LinkId, MemoryId};
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::memory::{Memory, State};
+use waggle_domain::graph::memory::{Memory, State, Vector};
 use waggle_domain::state::tables::typed::TenantRows;
 
 use crate::briefing::Summary;
@@ -43,20 +43,46 @@ pub(crate) fn select(
     filter: &Filter,
     is_wanted: &dyn Fn(&Summary) -> bool,
 ) -> Vec<Candidate> {
+    select_among(rows, is_wanted, |visit| {
+        index.read().visit_memories(filter, rows.permissions(), visit)
+    })
+}
+
+/// The same for a write, which only the `limit` memories nearest to its vector concern. Those without a vector are added to them.
+pub(crate) fn select_nearest(
+    rows: TenantRows<'_>,
+    index: &RwLock<TenantIndex>,
+    filter: &Filter,
+    is_wanted: &dyn Fn(&Summary) -> bool,
+    (vector, limit): (&Vector, usize),
+) -> Vec<Candidate> {
+    let may_be_wanted = |summary: &Summary| summary.depends_on_reader || is_wanted(summary);
+    select_among(rows, is_wanted, |visit| {
+        index
+            .read()
+            .visit_nearest_memories((filter, rows.permissions()), (vector, limit), &may_be_wanted, visit);
+    })
+}
+
+type Visit<'a> = &'a mut dyn FnMut(MemoryId, Option<&Arc<Summary>>);
+
+fn select_among(
+    rows: TenantRows<'_>,
+    is_wanted: &dyn Fn(&Summary) -> bool,
+    list: impl FnOnce(Visit<'_>),
+) -> Vec<Candidate> {
     let is_end_user = rows.permissions().is_some_and(|own| own.end_user().is_some());
     let mut selected = Vec::new();
     let mut unsummarized = Vec::new();
-    index
-        .read()
-        .visit_memories(filter, rows.permissions(), |id, summary| match summary {
-            Some(summary) if !summary.depends_on_reader => {
-                if is_wanted(summary) && (!is_end_user || summary.reaches_end_users) {
-                    let summary = Arc::clone(summary);
-                    selected.push(Candidate { id, summary });
-                }
+    list(&mut |id, summary| match summary {
+        Some(summary) if !summary.depends_on_reader => {
+            if is_wanted(summary) && (!is_end_user || summary.reaches_end_users) {
+                let summary = Arc::clone(summary);
+                selected.push(Candidate { id, summary });
             }
-            _ => unsummarized.push(id),
-        });
+        }
+        _ => unsummarized.push(id),
+    });
     for memory in unsummarized.into_iter().filter_map(|id| rows.memory(id)) {
         let candidate = Candidate::of(rows, &memory);
         if is_wanted(&candidate.summary) {

@@ -6,7 +6,7 @@ use waggle_recall::pipeline::Request;
 use crate::tenant::{NOW, Tenant};
 
 #[test]
-fn an_answered_question_stays_out_while_the_index_loads() {
+fn an_answered_question_stays_out() {
     let mut tenant = Tenant::new();
     tenant.say(
         2,
@@ -14,13 +14,11 @@ fn an_answered_question_stays_out_while_the_index_loads() {
         "No, the volume is too small.",
     );
     tenant.say(1, "Should we use Redis for the cache?", "");
-    for is_partial in [false, true] {
-        let briefing = tenant.read(None, is_partial, |source| {
-            compose(source, &Request::new("", NOW), &[], Default::default()).briefing
-        });
-        let has = |word: &str| briefing.memories.iter().any(|memory| memory.content.contains(word));
-        assert_eq!((has("Kafka"), has("Redis")), (false, true), "partial: {is_partial}");
-    }
+    let briefing = tenant.read(None, |source| {
+        compose(source, &Request::new("", NOW), &[], Default::default()).briefing
+    });
+    let has = |word: &str| briefing.memories.iter().any(|memory| memory.content.contains(word));
+    assert_eq!((has("Kafka"), has("Redis")), (false, true));
 }
 
 #[test]
@@ -29,7 +27,7 @@ fn a_sentence_from_a_peers_coding_conversation_is_a_suggestion() {
         let mut tenant = Tenant::new();
         (tenant.author, tenant.agent) = ("site:paris/key:a", agent);
         tenant.say(1, "Never use emoji in commit messages.", "Understood.");
-        tenant.read(None, false, |source| {
+        tenant.read(None, |source| {
             let request = Request::new("", NOW);
             let page = page(source, &request, "", true);
             let counts = (page.lines.len(), page.suggestions(source, &request).0.len());

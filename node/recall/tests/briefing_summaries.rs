@@ -88,7 +88,7 @@ fn summaries_change_no_page_and_no_briefing() {
                 (memory.default_valid_from, memory.evidence.observed_at) = (at, at);
             });
         }
-        tenant.read(None, false, |source| {
+        tenant.read(None, |source| {
             let indexes = [false, true].map(|has_summaries| reopened(source.rows, has_summaries));
             for (now, folder) in [(NOW, ""), (NOW.plus(1), "api"), (days_ago(-6), "docs")] {
                 let [from_rows, from_summaries] = indexes.each_ref().map(|index| {
@@ -133,7 +133,7 @@ fn a_page_and_a_briefing_read_only_the_memories_that_they_show() {
             memory.label = format!("{crane:x<100}")
         });
     }
-    tenant.read(None, false, |source| {
+    tenant.read(None, |source| {
         let (index, tables) = (&reopened(source.rows, true), Counting(&tenant.tables, Cell::new(0)));
         let rows = TenantRows::new(&tables, source.rows.tenant());
         let page = page(Source { rows, index, ..source }, &Request::new("", NOW), "", false);
@@ -169,7 +169,7 @@ fn the_newest_items_are_the_start_of_the_list_of_all() {
         index.upsert(&document);
     }
     let index = &RwLock::new(index);
-    Tenant::new().read(None, false, |source| {
+    Tenant::new().read(None, |source| {
         for items in [Items::Both, Items::Turns, Items::Memories] {
             let list = |limit| {
                 let mut request = Request::new("", NOW);

@@ -249,7 +249,7 @@ fn combined_projects_answer_as_one_index_does() {
             projects[project].write().upsert(&document);
             living.insert(document.item, document);
         }
-        let combined = TenantIndex::combining("test", 32, projects.to_vec(), false);
+        let combined = TenantIndex::combining("test", 32, projects.to_vec());
         assert!(living.keys().all(|item| combined.contains(*item)));
         assert_same(&mut random, &combined, &living);
     }

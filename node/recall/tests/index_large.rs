@@ -106,7 +106,7 @@ fn the_shortlist_of_many_segments_finds_the_exact_best_also_if_a_small_one_has_t
         });
     }
     let segments = segments.into_iter().map(|index| Arc::new(RwLock::new(index)));
-    let combined = TenantIndex::combining(MODEL, DIMENSIONS, segments.collect(), false);
+    let combined = TenantIndex::combining(MODEL, DIMENSIONS, segments.collect());
     for topic in (0..TOPICS).step_by(50) {
         let exact = top_ten(&combined, topic, "large", usize::MAX);
         assert_eq!(exact.len(), 10);

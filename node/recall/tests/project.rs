@@ -59,7 +59,7 @@ fn store_many(tenant: &mut Tenant, random: &mut Random, rank: usize, count: u64)
 }
 
 fn page_of(tenant: &Tenant) -> (Vec<String>, usize) {
-    let page = tenant.read(None, false, |source| page(source, &shop(), "", true));
+    let page = tenant.read(None, |source| page(source, &shop(), "", true));
     (page.lines.into_iter().map(|line| line.content).collect(), page.omitted)
 }
 
@@ -97,7 +97,7 @@ fn store_settings(tenant: &mut Tenant, random: &mut Random, project: &'static st
 }
 
 fn every_list(tenant: &Tenant) -> String {
-    tenant.read(None, false, |source| {
+    tenant.read(None, |source| {
         let filter = Filter {
             projects: Some(vec!["shop".to_owned()]),
             ..Filter::current(NOW)
@@ -145,7 +145,7 @@ fn a_briefing_grows_with_its_budget_counts_the_rest_and_keeps_an_old_trap_first(
     for (rank, count) in [(1, 1), (3, 330), (5, 20)] {
         store_many(&mut tenant, &mut Random(1), rank, count);
     }
-    tenant.read(None, false, |source| {
+    tenant.read(None, |source| {
         let mut before = Vec::new();
         for bytes in [800, 8_000, 200_000] {
             let budget = Budget {
@@ -175,7 +175,7 @@ fn an_old_rule_is_near_its_successor_and_returns_when_it_is_stated_again() {
     tenant.embeds = false;
     store_many(&mut tenant, &mut Random(1), 0, 330);
     let successor = request("Give depths in metres").vector;
-    let nearest = tenant.read(None, false, |source| {
+    let nearest = tenant.read(None, |source| {
         nearest_to(
             source,
             &shop(),
@@ -199,7 +199,7 @@ fn no_count_includes_a_line_that_the_reader_may_not_see() {
         store_many(&mut tenant, &mut Random(1), rank, count);
     }
     let permissions = Permissions::parse(&["read=shop"]).expect("a rule");
-    tenant.read(Some(&permissions), false, |source| {
+    tenant.read(Some(&permissions), |source| {
         let page = page(source, &shop(), "", true);
         let composed = compose(source, &shop(), &[], Budget::default());
         assert_eq!((page.lines.len(), page.omitted, composed.omitted), (1, 0, 0));

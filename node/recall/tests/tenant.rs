@@ -220,14 +220,13 @@ impl Tenant {
         request: &Request,
         permissions: Option<&waggle_domain::governance::permissions::Permissions>,
     ) -> Recall {
-        self.read(permissions, false, |source| recall(source, request))
+        self.read(permissions, |source| recall(source, request))
     }
 
-    /// A partial index has loaded the memories, and no turn yet.
     pub(crate) fn read<T>(
         &self,
         permissions: Option<&waggle_domain::governance::permissions::Permissions>,
-        is_partial: bool,
+
         read: impl FnOnce(Source<'_>) -> T,
     ) -> T {
         let rows = TenantRows::new(&self.tables, &self.id);
@@ -242,7 +241,7 @@ impl Tenant {
             index.upsert(&document);
             index.add_summaries(Summaries::of_documents(rows, &[document]));
         }
-        for turn in rows.turns_after(None, usize::MAX).into_iter().filter(|_| !is_partial) {
+        for turn in rows.turns_after(None, usize::MAX) {
             let document = Document::of_turn(&turn);
             index.upsert(&document.with_vector(rows.vector(Item::Turn(turn.id)), false));
         }
@@ -251,8 +250,7 @@ impl Tenant {
             let source = Source {
                 rows,
                 index: &index,
-                is_partial,
-                candidates: None,
+
                 reranker: None,
                 tuning: &tuning,
             };

@@ -279,9 +279,9 @@ impl Call {
             return Ok(false);
         }
         let cover = self.cover(Reach::Project(project_key.to_owned())).await?;
-        let warm = self.engine.warm_or_partial(&cover);
+        let warm = self.engine.warm(&cover);
         match tokio::time::timeout(INDEX_WAIT_MAX, warm).await {
-            Ok(warmed) => warmed.map(|partial| partial.is_none()),
+            Ok(warmed) => warmed.map(|()| true),
             Err(_) => Ok(false),
         }
     }

@@ -8,6 +8,8 @@ use rocksdb::{
 use crate::key_kind::Family;
 use crate::options::{Start, StoreOptions};
 
+/// An erasure rewrites each table that has one of its rows.
+const TABLE_BYTES: u64 = 4 << 20;
 /// Bytes of a table that the disk is given at once.
 const BYTES_PER_SYNC: u64 = 512 << 10;
 /// Most bytes of tables a second. RocksDB sets the rate between this and a twentieth of it, 102 MiB, by what there was to write
@@ -98,7 +100,10 @@ pub(crate) fn family_options(family: Family, options: &StoreOptions, cache: &Cac
     table.set_format_version(5);
     let mut rocks = Options::default();
     rocks.set_write_buffer_size((options.write_buffers_bytes / write_buffer_shares(options.start)).max(1 << 20));
-    rocks.set_target_file_size_base(32 << 20);
+    rocks.set_target_file_size_base(TABLE_BYTES);
+    // The deletions of an erasure make a small file whose keys lie far apart. With this limit it is divided on its way down. Otherwise
+    // it is moved whole, and then every file between its first key and its last is rewritten.
+    rocks.set_max_compaction_bytes(3 * TABLE_BYTES);
     rocks.set_max_bytes_for_level_base(128 << 20);
     match family {
         // Read by ranges, soon deleted by ranges: a filter would never be asked.

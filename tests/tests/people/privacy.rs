@@ -221,10 +221,7 @@ async fn followers_hide_the_same() -> Result<()> {
         for (member, sees) in [(&ana, true), (&ben, false), (&ana.for_user(OTHER_USER), false)] {
             for tool in ["query_graph", "prime_context"].repeat(2) {
                 let found = member.tool(tool, json!({"query": "victim"})).await?.to_string();
-                assert!(
-                    found.contains(MARKER) == sees || (sees && found.contains("index_warming")),
-                    "{found}"
-                );
+                assert!(found.contains(MARKER) == sees, "{found}");
             }
         }
     }

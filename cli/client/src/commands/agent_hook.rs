@@ -392,7 +392,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
                     _ => readers.clone_from(&conversation.readers),
                 }
                 let recalled = page.as_ref().or(matches.as_ref());
-                conversation.lacks_page &= page.as_ref().is_none_or(|page| context::warns(page, "index_warming"));
+                conversation.lacks_page &= page.is_none();
                 introduced = name
                     .filter(|name| *name == project.name || project.is_work_tree)
                     .unwrap_or(introduced);

@@ -125,26 +125,27 @@ fn json_results(text: &str) -> Vec<Range<usize>> {
 /// Length of the object that `text` starts with. A truncated object extends to its last line that looks like JSON.
 fn object_len(text: &str) -> usize {
     let mut depth = 0_usize;
-    for (offset, line) in lines(text) {
-        if !line
-            .trim_start()
-            .starts_with(|c: char| c.is_ascii_digit() || "{}[]\"'\\".contains(c))
-        {
-            return offset;
-        }
-        let mut quote: Option<u8> = None;
-        let mut escaped = false;
-        for (at, byte) in line.bytes().enumerate() {
-            match byte {
-                _ if escaped => escaped = false,
-                b'\\' => escaped = true,
-                _ if quote.is_some() => quote = quote.filter(|open| *open != byte),
-                b'"' | b'\'' => quote = Some(byte),
-                b'{' => depth += 1,
-                b'}' if depth <= 1 => return offset + at + 1,
-                b'}' => depth -= 1,
-                _ => {}
+    let mut quote: Option<u8> = None;
+    let mut escaped = false;
+    // A megabyte of JSON may be one line with thousands of objects, so nothing here looks for the end of a line.
+    for (at, byte) in text.bytes().enumerate() {
+        match byte {
+            b'\n' => {
+                let next = text[at + 1..].trim_start_matches(|c: char| c != '\n' && c.is_whitespace());
+                if !next.starts_with(|c: char| c.is_ascii_digit() || "{}[]\"'\\".contains(c)) {
+                    return at + 1;
+                }
+                quote = None;
+                escaped = false;
             }
+            _ if escaped => escaped = false,
+            b'\\' => escaped = true,
+            _ if quote.is_some() => quote = quote.filter(|open| *open != byte),
+            b'"' | b'\'' => quote = Some(byte),
+            b'{' => depth += 1,
+            b'}' if depth <= 1 => return at + 1,
+            b'}' => depth -= 1,
+            _ => {}
         }
     }
     text.len()

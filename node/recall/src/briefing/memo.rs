@@ -69,26 +69,14 @@ fn read(rows: TenantRows<'_>, turn: IndexedTurn) -> Option<Turn> {
     rows.turn(turn.id).filter(|turn| !turn.text.is_empty())
 }
 
-/// A turn that the index has not loaded yet.
-pub(super) fn unindexed(rows: TenantRows<'_>, turn: &Turn) -> IndexedTurn {
-    IndexedTurn {
-        id: turn.id,
-        turn_index: turn.turn_index,
-        is_by_user: turn.role == Role::User,
-        is_by_tool: turn.role == Role::Tool,
-        is_prompt: matches!(turn.role, Role::User | Role::System),
-        is_long: false,
-        fingerprint: HASHER.hash_one((rows.tenant().as_str(), &turn.text, turn.recorded_at.0)),
-    }
-}
-
-/// The sentences of a user's message that no rule extracted and that may be durable. `None` if there are none.
+/// The sentences of a user's message that no rule extracted and that may be durable. `None` if there are none, and in an episode.
 pub(super) fn quotable_sentences(rows: TenantRows<'_>, turn: IndexedTurn) -> Option<Arc<[Range<usize>]>> {
     if !turn.is_by_user {
         return None;
     }
     let ranges = cached(&SENTENCES, turn, || {
-        if rows.turn_without_body(turn.id)?.1.original_size > MESSAGE_BYTES_MAX {
+        let (row, body) = rows.turn_without_body(turn.id)?;
+        if body.original_size > MESSAGE_BYTES_MAX || rows.is_of_episode(&row) {
             return Some(Arc::default());
         }
         let turn = read(rows, turn)?;

@@ -257,7 +257,7 @@ fn open_conflicts(
 fn why_empty(recall: &Recall, request: &Request) -> Empty {
     let by_query = !request.query.trim().is_empty();
     let (reason, hint) = match &recall.empty {
-        Some(empty) if by_query || empty.reason == Empty::WARMING => return empty.clone(),
+        Some(empty) if by_query => return empty.clone(),
         _ if request.personal_projects.is_some() => (
             "no_memories_in_scope",
             "nothing is noted about this person yet; query_graph searches all projects",

@@ -16,7 +16,7 @@ use super::summary::{Class, Summary};
 use super::{candidates, has_wider_copy};
 use crate::index::{Filter, Items, StateFilter};
 use crate::pipeline::{Request, Source};
-use crate::project::{Candidate, ranked, select};
+use crate::project::{Candidate, ranked, select, select_nearest};
 use crate::rank::durability::cosine;
 
 const LINES_MAX: usize = 5;
@@ -32,6 +32,9 @@ const NO_VECTOR: f32 = -2.0;
 
 /// The candidates of a quick comparison, in the own project and in the others.
 const QUICK_MAX: usize = 12;
+
+/// The candidates from all other projects in a thorough comparison.
+const OTHERS_COMPARED_MAX: usize = 32;
 
 /// Which memories a new one is compared with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -170,7 +173,20 @@ fn nearest(
             projects: Some(other_projects),
             ..Filter::current(request.now)
         };
-        all.extend(probe.candidates(source, request, filter));
+        all.extend(match (probe.effort, probe.vectors.as_slice()) {
+            (Effort::Thorough, [vector]) => {
+                let is_wanted = |summary: &Summary| probe.may_replace(summary, request);
+                select_nearest(
+                    source.rows,
+                    source.index,
+                    &filter,
+                    &is_wanted,
+                    (vector, OTHERS_COMPARED_MAX),
+                )
+            } // Without a vector, comparing every project's notes by their words would cost more than many searches.
+            (Effort::Thorough, _) if source.index.read().is_combined() => Vec::new(),
+            _ => probe.candidates(source, request, filter),
+        });
     }
     all.retain(|line| !except.contains(&line.id) && !has_wider_copy(source, line));
     let (scored, is_by_keywords) = by_similarity(source, &all, probe);

@@ -64,7 +64,7 @@ pub fn quotable(source: Source<'_>, request: &Request) -> Vec<Quote> {
             .entry(session)
             .or_insert_with(|| curated_turns(rows, &turn));
         // What mattered in a curated turn is a memory by now.
-        if turn.turn_index < curated || crate::episode::is_of_episode(rows, &turn) {
+        if turn.turn_index < curated {
             continue;
         }
         for text in sentences.iter().filter_map(|range| turn.text.get(range.clone())) {

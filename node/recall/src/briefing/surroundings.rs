@@ -40,15 +40,7 @@ impl Reply {
 /// The turns of the session at these distances from a turn.
 fn near(source: Source<'_>, turn: &Turn, distances: RangeInclusive<i32>) -> Vec<IndexedTurn> {
     let [first, last] = [distances.start(), distances.end()].map(|by| turn.turn_index.saturating_add_signed(*by));
-    if !source.is_partial {
-        return source.index.read().turns_near(turn.id, first..=last);
-    }
-    let (rows, scope) = (source.rows, &turn.scope);
-    let ids = rows.turns_from(&scope.project_key(), &scope.session_id, first, distances.count());
-    ids.into_iter()
-        .filter(|(index, _)| *index <= last)
-        .filter_map(|(_, id)| Some(memo::unindexed(rows, &rows.turn_row(id)?)))
-        .collect()
+    source.index.read().turns_near(turn.id, first..=last)
 }
 
 /// The assistant's turns among those that follow, each with whether it is the very next.

@@ -8,9 +8,8 @@ use super::{Home, IndexCache, Part, Place};
 /// Evicting an index that was used this recently counts as a shortage.
 const IN_USE_WITHIN: Duration = Duration::from_secs(300);
 const SHORTAGE_REPORTED_FOR: Duration = Duration::from_secs(3_600);
-/// Assumed for an item while none of its tenant is loaded, and for an index without items.
+/// Assumed for an item that is not loaded.
 const ITEM_BYTES: usize = 600;
-const EMPTY_BYTES: usize = 4_096;
 
 impl IndexCache {
     /// What one call's indexes may take. The rest is room for them to grow, and for small ones of other calls.
@@ -18,7 +17,7 @@ impl IndexCache {
         self.budget_bytes - self.budget_bytes / 8
     }
 
-    /// The budget, if it has lately made a search slower or incomplete.
+    /// The budget, if it has lately slowed or refused a search.
     pub fn insufficient_budget(&self) -> Option<usize> {
         let entries = self.entries.lock();
         let is_short = entries
@@ -37,51 +36,33 @@ impl IndexCache {
         self.entries.lock().bytes + items * ITEM_BYTES <= self.share_max()
     }
 
-    /// Those of a tenant's parts, given with their items, that fit into the budget together; at least one. Very small ones,
-    /// such as a personal project, have a reserved share. Then loaded ones are preferred, so that repeated searches do not load
-    /// them in turns. The others are taken in the given order.
-    pub fn fitting(&self, home: &Home, parts: &[(Part, usize)]) -> Vec<Part> {
+    /// Whether a tenant's parts, given with their items, may fit into the budget together. The loaded ones tell the size of an item.
+    /// They count as used, so that loading the others does not evict them.
+    pub fn may_fit(&self, home: &Home, parts: &[(Part, usize)]) -> bool {
         let mut entries = self.entries.lock();
         entries.clock += 1;
-        let (clock, mut place) = (entries.clock, (home.clone(), Part::Whole));
-        let mut sized: Vec<(&Part, usize, Option<usize>)> = Vec::with_capacity(parts.len());
-        let (mut known_bytes, mut known_items) = (0, 0);
+        let clock = entries.clock;
+        let mut place = (home.clone(), Part::Whole);
+        let (mut loaded_bytes, mut loaded_items, mut other_items) = (0, 0, 0);
         for (part, items) in parts {
             place.1.clone_from(part);
-            let loaded = entries.by_home.get_mut(&place).filter(|entry| !entry.loading);
-            let bytes = loaded.map(|entry| {
-                entry.use_at(clock);
-                (known_bytes, known_items) = (known_bytes + entry.bytes, known_items + entry.items);
-                entry.bytes
-            });
-            sized.push((part, *items, bytes));
-        }
-        // A small index is mostly overhead, and says little about the others.
-        let item_bytes = (known_bytes + 10_000 * ITEM_BYTES) / (known_items + 10_000);
-        sized.sort_by_key(|(_, _, bytes)| bytes.is_none());
-        let needed = |items: usize, bytes: Option<usize>| bytes.unwrap_or(EMPTY_BYTES + items * item_bytes);
-        let (mut kept, mut total) = (Vec::new(), 0);
-        sized.retain(|(part, items, bytes)| {
-            let more = needed(*items, *bytes);
-            let is_small = more <= self.budget_bytes / 128 && total + more <= self.budget_bytes / 16;
-            if is_small {
-                total += more;
-                kept.push((*part).clone());
-            }
-            !is_small
-        });
-        for (number, (part, items, bytes)) in sized.into_iter().enumerate() {
-            let more = needed(items, bytes);
-            let limit = bytes.map_or(self.share_max(), |_| self.budget_bytes);
-            if number == 0 || total + more <= limit {
-                total += more;
-                kept.push(part.clone());
+            match entries.by_home.get_mut(&place).filter(|entry| !entry.loading) {
+                Some(entry) => {
+                    entry.use_at(clock);
+                    loaded_bytes += entry.bytes;
+                    loaded_items += entry.items;
+                }
+                None => other_items += items,
             }
         }
-        if kept.len() < parts.len() {
+        // A few small indexes say little about the others.
+        let is_telling = loaded_bytes >= self.budget_bytes / 2 && parts.len() > 1;
+        let fits =
+            !is_telling || loaded_bytes + other_items * (loaded_bytes / loaded_items.max(1)) <= self.budget_bytes;
+        if !fits {
             entries.note_shortage();
         }
-        kept
+        fits
     }
 
     /// Makes room, but never by `keep`, which is in use, nor by one that loads.

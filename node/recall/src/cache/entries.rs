@@ -19,7 +19,7 @@ pub(super) struct Entries {
     pub(super) clock: u64,
     /// Counts changes that were noted.
     pub(super) noted: u64,
-    /// When the budget last made a search slower or incomplete.
+    /// When the budget last slowed or refused a search.
     pub(super) shortage_at: Option<Instant>,
 }
 

@@ -79,9 +79,13 @@ impl Chains {
             .map(|(_, slot)| *slot)
     }
 
-    /// Above the number of every chain.
-    pub(super) fn len(&self) -> usize {
-        self.turns.len()
+    /// Slots of the turns before a position and after it, the nearest first.
+    pub(super) fn beside(&self, chain: u32, turn_index: u32) -> (impl Iterator<Item = u32>, impl Iterator<Item = u32>) {
+        static NONE: VecDeque<(u32, u32)> = VecDeque::new();
+        let turns = self.turns.get(chain as usize).unwrap_or(&NONE);
+        let earlier = turns.range(..turns.partition_point(|(index, _)| *index < turn_index));
+        let later = turns.range(turns.partition_point(|(index, _)| *index <= turn_index)..);
+        (earlier.rev().map(|(_, slot)| *slot), later.map(|(_, slot)| *slot))
     }
 
     pub(super) fn resident_bytes(&self) -> usize {

@@ -7,6 +7,7 @@ use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::Confidence;
 use waggle_domain::base::time::Millis;
 
+use super::runs::{Column as _, Runs};
 use crate::briefing::Summary;
 
 /// Bits of a slot.
@@ -37,70 +38,70 @@ pub(super) type Age = (Reverse<i64>, Item);
 pub(super) const NEVER: i64 = i64::MAX;
 
 macro_rules! columns {
-    ($($(#[$doc:meta])* $name:ident: $type:ty),* $(,)?) => {
+    ($($(#[$doc:meta])* $name:ident: $column:ident<$type:ty>),* $(,)?) => {
         /// One slot.
         #[derive(Clone, Debug)]
         pub(super) struct Row { $($(#[$doc])* pub(super) $name: $type),* }
 
         /// All slots, column by column: a filter reads only the columns that it looks at.
         #[derive(Default)]
-        pub(super) struct Columns { $($(#[$doc])* pub(super) $name: Vec<$type>),* }
+        pub(super) struct Columns { $($(#[$doc])* pub(super) $name: $column<$type>),* }
 
         impl Columns {
             pub(super) fn push(&mut self, row: Row) {
-                $(self.$name.push(row.$name);)*
+                $(self.$name.add(row.$name);)*
             }
 
             pub(super) fn row(&self, slot: usize) -> Option<Row> {
-                Some(Row { $($name: self.$name.get(slot)?.clone()),* })
+                (slot < self.len()).then(|| Row { $($name: self.$name[slot].clone()),* })
             }
 
             pub(super) fn shrink(&mut self) {
-                $(self.$name.shrink_to(self.$name.len() + self.$name.len() / 16);)*
+                $(self.$name.shrink();)*
             }
 
             pub(super) fn resident_bytes(&self) -> usize {
-                0 $(+ self.$name.capacity() * size_of::<$type>())*
+                0 $(+ self.$name.resident_bytes())*
             }
         }
     };
 }
 
 columns! {
-    item: Item,
-    flags: u16,
+    item: Vec<Item>,
+    flags: Vec<u16>,
     /// Number of the kind; 0 for a turn.
-    kind: u8,
-    confidence: Confidence,
-    namespace: u32,
-    project: u32,
-    session: u32,
-    agent: u32,
-    speaker: u32,
+    kind: Vec<u8>,
+    confidence: Vec<Confidence>,
+    namespace: Runs<u32>,
+    project: Runs<u32>,
+    session: Vec<u32>,
+    agent: Runs<u32>,
+    speaker: Runs<u32>,
     /// 0 for a turn.
-    author: u32,
-    valid_from: i64,
+    author: Runs<u32>,
+    valid_from: Vec<i64>,
     /// [`NEVER`] for an open end.
-    valid_to: i64,
+    valid_to: Runs<i64>,
     /// What a period looks at.
-    when: i64,
-    recorded_at: i64,
+    when: Vec<i64>,
+    recorded_at: Vec<i64>,
     /// Terms, saturated; for a long text, of its average passage.
-    length: u16,
+    length: Vec<u16>,
     /// One slot in 2^n has a level of n or more. It follows from the id, so every replica draws the same sample.
-    sample_level: u8,
+    sample_level: Vec<u8>,
     /// Of everything that cannot be changed in place.
-    fingerprint: u64,
+    fingerprint: Vec<u64>,
     /// Position in the session; `u32::MAX` for a memory.
-    turn_index: u32,
+    turn_index: Vec<u32>,
     /// Its session as a chain of turns.
-    chain: u32,
+    chain: Vec<u32>,
     /// Row of the vector.
-    vector_row: u32,
+    vector_row: Vec<u32>,
     /// `None` if all are empty, as for every turn.
-    lists: Option<Box<Lists>>,
+    lists: Runs<Option<Box<Lists>>>,
     /// `None` for a turn.
-    summary: Option<Arc<Summary>>,
+    summary: Runs<Option<Arc<Summary>>>,
 }
 
 #[derive(Clone, Debug)]

@@ -63,9 +63,8 @@ impl TenantIndex {
                 *place = row;
             }
         });
-        fresh.passages = self.passages.compacted(renumber, |slot, row| {
-            fresh.passage_rows.entry(slot).or_default().push(row);
-        });
+        let passages = self.passages.compacted(renumber, |slot, row| fresh.add_part(slot, row));
+        fresh.passages = passages;
         *self = fresh;
         true
     }
@@ -86,7 +85,7 @@ impl TenantIndex {
         }
         self.awaiting += usize::from(row.flags & flag::AWAITS_VECTOR != 0);
         set_bit(&mut self.alive, slot);
-        self.slots.insert(row.item, slot);
         self.columns.push(row);
+        self.slots.insert(slot, &self.columns.item);
     }
 }

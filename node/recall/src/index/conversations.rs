@@ -1,11 +1,14 @@
 //! Ranks whole conversations of coding clients by BM25. A subject is often spread over turns of which none matches alone.
 
+use std::collections::BTreeSet;
+
 use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::governance::permissions::Permissions;
+use waggle_domain::graph::episode::CODING_CLIENTS;
 
-use super::columns::flag;
-use super::filter::{Compiled, count, keep};
-use super::{Filter, TenantIndex};
+use super::columns::{Row, flag};
+use super::filter::{Compiled, count};
+use super::{Filter, TenantIndex, set_bit};
 use crate::lexical::{bit, each_bit, idf};
 
 const K1: f32 = 1.2;
@@ -20,56 +23,92 @@ pub(crate) struct ConversationHit {
     pub(crate) terms: usize,
 }
 
+/// The turns that count: the living prompts and answers in the named sessions of coding clients.
+#[derive(Default)]
+pub(super) struct Said {
+    /// One bit a slot.
+    turns: Vec<u64>,
+    /// Their number in each chain.
+    lengths: Vec<u32>,
+}
+
+impl Said {
+    pub(super) fn add(&mut self, slot: u32, row: &Row, agent: &str) {
+        let is_said = row.kind == 0 && row.session != 0 && row.flags & flag::BY_TOOL == 0;
+        if is_said && row.chain != super::NO_CHAIN && CODING_CLIENTS.contains(&agent) {
+            set_bit(&mut self.turns, slot);
+            self.lengths.resize(self.lengths.len().max(row.chain as usize + 1), 0);
+            self.lengths[row.chain as usize] += 1;
+        }
+    }
+
+    pub(super) fn remove(&mut self, slot: u32, chain: u32) {
+        if bit(&self.turns, slot) {
+            self.turns[slot as usize / 64] &= !(1 << (slot % 64));
+            self.lengths[chain as usize] -= 1;
+        }
+    }
+
+    pub(super) fn resident_bytes(&self) -> usize {
+        self.turns.capacity() * 8 + self.lengths.capacity() * 4
+    }
+}
+
 /// The conversations of one segment.
 struct Tally<'a> {
     index: &'a TenantIndex,
-    /// The turns that count.
+    /// The turns that count and pass the filter.
     said: Vec<u64>,
-    /// By chain: its turns that count, then its score and how many of the terms it has.
+    /// By chain: those turns, then its score and how many of the terms it has.
     lengths: Vec<u32>,
     scores: Vec<(f32, usize)>,
-    /// By slot: the weight of the terms in that turn.
-    weights: Vec<f32>,
+    /// Each term's weight, and one bit for each of those turns that has it.
+    terms: Vec<(f32, Vec<u64>)>,
 }
 
 impl<'a> Tally<'a> {
     fn new(index: &'a TenantIndex, filter: &Filter, permissions: Option<&Permissions>) -> Option<Self> {
-        let (columns, coding) = (&index.columns, index.coding_agents().collect::<Vec<u32>>());
-        if coding.is_empty() {
+        if index.said.lengths.is_empty() {
             return None;
         }
         let filter = Compiled::new(filter, &index.names).permitted(permissions, &index.names);
+        if filter.excludes_all() {
+            return None;
+        }
         let mut said = filter.passing(index);
-        keep(&mut said, |slot| {
-            columns.is_turn(slot)
-                && columns.session[slot] != 0
-                && columns.flags[slot] & flag::BY_TOOL == 0
-                && coding.contains(&columns.agent[slot])
-        });
+        let mut left_out = index.said.turns.clone();
+        said.truncate(left_out.len());
+        for (passes, left_out) in said.iter_mut().zip(&mut left_out) {
+            *passes &= *left_out;
+            *left_out &= !*passes;
+        }
         if count(&said) == 0 {
             return None;
         }
-        let mut lengths = vec![0_u32; index.chains.len()];
-        each_bit(&said).for_each(|slot| lengths[columns.chain[slot as usize] as usize] += 1);
+        let mut lengths = index.said.lengths.clone();
+        for slot in each_bit(&left_out) {
+            lengths[index.columns.chain[slot as usize] as usize] -= 1;
+        }
         Some(Self {
             index,
             said,
             scores: vec![(0.0, 0); lengths.len()],
             lengths,
-            weights: vec![0.0; columns.len()],
+            terms: Vec::new(),
         })
     }
 
     /// The turns with a term, and their number in each chain.
-    fn occurrences(&self, term: &str) -> (Vec<u32>, Vec<u32>) {
-        let (mut slots, mut counts) = (Vec::new(), vec![0; self.lengths.len()]);
-        self.index.lexicon.slots_of(term, |slot| {
-            if bit(&self.said, slot) {
-                slots.push(slot);
-                counts[self.index.columns.chain[slot as usize] as usize] += 1;
-            }
-        });
-        (slots, counts)
+    fn occurrences(&self, term: &str) -> (Vec<u64>, Vec<u32>) {
+        let mut turns = self.index.lexicon.slots_as_bits(term, self.said.len());
+        for (own, said) in turns.iter_mut().zip(&self.said) {
+            *own &= said;
+        }
+        let mut counts = vec![0; self.lengths.len()];
+        for slot in each_bit(&turns) {
+            counts[self.index.columns.chain[slot as usize] as usize] += 1;
+        }
+        (turns, counts)
     }
 
     /// The score of each chain that has a term. `total` is the weight of all terms.
@@ -78,35 +117,28 @@ impl<'a> Tally<'a> {
         matching.map(move |(chain, (score, _))| (chain, score / total))
     }
 
+    /// The weight of the terms in a turn.
+    fn weight_of(&self, slot: u32) -> f32 {
+        let own = self.terms.iter().filter(|(_, turns)| bit(turns, slot));
+        own.fold(0.0, |sum, (weight, _)| sum + weight)
+    }
+
     /// The conversations with a score of at least `floor`.
     fn hits(&self, total: f32, floor: f32) -> Vec<ConversationHit> {
         let columns = &self.index.columns;
-        let chosen = self.shares(total).filter(|(_, share)| *share >= floor);
-        let chosen: Vec<(usize, f32)> = chosen.collect();
-        if chosen.is_empty() {
-            return Vec::new();
-        }
-        let (mut is_chosen, mut best_turns) = (vec![false; self.scores.len()], vec![None; self.scores.len()]);
-        chosen.iter().for_each(|(chain, _)| is_chosen[*chain] = true);
-        for slot in each_bit(&self.said) {
-            let chain = columns.chain[slot as usize] as usize;
-            let is_better = |best: u32| {
-                let by_weight = self.weights[slot as usize].total_cmp(&self.weights[best as usize]);
-                by_weight.then_with(|| columns.tie(best, slot)).is_gt()
-            };
-            if is_chosen[chain] && best_turns[chain].is_none_or(is_better) {
-                best_turns[chain] = Some(slot);
+        let mut hits = Vec::new();
+        for (chain, score) in self.shares(total).filter(|(_, share)| *share >= floor) {
+            let turns = self.index.chains.within(chain as u32, 0..=u32::MAX);
+            let weighed = turns
+                .filter(|slot| bit(&self.said, *slot))
+                .map(|slot| (self.weight_of(slot), slot));
+            let best = weighed.max_by(|a, b| a.0.total_cmp(&b.0).then_with(|| columns.tie(b.1, a.1)));
+            if let Some(Item::Turn(turn)) = best.map(|(_, slot)| columns.item[slot as usize]) {
+                let terms = self.scores[chain].1;
+                hits.push(ConversationHit { turn, score, terms });
             }
         }
-        let hit = |(chain, score): (usize, f32)| match columns.item[best_turns[chain]? as usize] {
-            Item::Turn(turn) => Some(ConversationHit {
-                turn,
-                score,
-                terms: self.scores[chain].1,
-            }),
-            Item::Memory(_) => None,
-        };
-        chosen.into_iter().filter_map(hit).collect()
+        hits
     }
 }
 
@@ -141,16 +173,14 @@ impl TenantIndex {
                 let chains = found.iter().flat_map(|(_, counts)| counts);
                 let weight = idf(count, chains.filter(|turns| **turns > 0).count());
                 total += weight;
-                for (tally, (slots, counts)) in tallies.iter_mut().zip(found) {
+                for (tally, (having_it, counts)) in tallies.iter_mut().zip(found) {
                     for (chain, turns) in counts.into_iter().enumerate().filter(|(_, turns)| *turns > 0) {
                         let (turns, length) = (turns as f32, tally.lengths[chain] as f32);
                         let norm = K1 * (1.0 - B + B * length / average);
                         tally.scores[chain].0 += weight * turns * (K1 + 1.0) / (turns + norm);
                         tally.scores[chain].1 += 1;
                     }
-                    for slot in slots {
-                        tally.weights[slot as usize] += weight;
-                    }
+                    tally.terms.push((weight, having_it));
                 }
             }
             let scores = tallies.iter().flat_map(|tally| tally.shares(total));
@@ -160,6 +190,12 @@ impl TenantIndex {
             hits.truncate(limit);
             (hits, count)
         })
+    }
+
+    /// As [`Self::rarity`] for each term, in the segment of one item. A thread stays in its project, so other projects do not matter.
+    pub(crate) fn rarities_beside(&self, item: Item, terms: &BTreeSet<String>) -> Vec<(f32, bool)> {
+        let found = self.with_slot(item, |index, _| terms.iter().map(|term| index.rarity(term)).collect());
+        found.unwrap_or_default()
     }
 
     /// The weight of a term, and whether any other document than one has it.

@@ -118,7 +118,7 @@ impl TenantIndex {
     pub(crate) fn with_key(model: &str, dimensions: usize, key: HashKey, slots: usize) -> Self {
         let mut index = Self::new(model, dimensions);
         index.lexicon.hasher = key;
-        index.slots.reserve(slots);
+        index.slots = super::Slots::with_capacity(slots);
         index
     }
 
@@ -126,7 +126,7 @@ impl TenantIndex {
     pub(crate) fn add_for_segment(&mut self, document: &Document) {
         self.upsert(document);
         let slot = self.columns.len() as u32 - 1;
-        let has_one_row = self.row_of(slot).is_some() && self.parts_of(slot).is_empty();
+        let has_one_row = self.row_of(slot).is_some() && self.parts_of(slot).next().is_none();
         if has_one_row && document.is_turn_of(Role::User) && !sentences(&document.text).is_empty() {
             self.columns.flags[slot as usize] |= flag::LACKS_SENTENCES;
         }
@@ -142,7 +142,7 @@ impl TenantIndex {
         let (mut body, mut bytes) = (Body::default(), Vec::new());
         for (slot, row) in (0..).map_while(|slot| Some((slot, self.columns.row(slot as usize)?))) {
             let whole = self.row_of(slot).map(|row| (&self.vectors, row));
-            let parts = self.parts_of(slot).iter().map(|row| (&self.passages, *row));
+            let parts = self.parts_of(slot).map(|row| (&self.passages, row));
             let mut rows = 0;
             for (vectors, row) in whole.into_iter().chain(parts) {
                 body.signs.extend(vectors.signs(row));
@@ -203,7 +203,7 @@ impl TenantIndex {
             next_row = own_rows.end;
             numbers.push(item.map(|_| slot));
             let Some(item) = item else { continue };
-            let (mut row, mut parts) = (self.decode_row(*item, encoded, &mut names)?, Vec::new());
+            let mut row = self.decode_row(*item, encoded, &mut names)?;
             for position in own_rows {
                 let signs = body.signs.get(position * words..(position + 1) * words)?;
                 let components = match rows {
@@ -213,12 +213,11 @@ impl TenantIndex {
                 if row.vector_row == NO_ROW {
                     row.vector_row = self.vectors.push(slot, signs, encoded.scale, components);
                 } else {
-                    parts.push(self.passages.push(slot, signs, encoded.scale, components));
+                    let part = self.passages.push(slot, signs, encoded.scale, components);
+                    self.add_part(slot, part);
                 }
             }
-            if !parts.is_empty() {
-                self.passage_rows.insert(slot, parts);
-            }
+
             self.push_row(row);
         }
         let renumber = items.contains(&None).then_some(numbers.as_slice());

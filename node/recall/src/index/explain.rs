@@ -9,7 +9,7 @@ use super::filter::{Compiled, Verdict};
 use super::lanes::{self, Lane};
 use super::meaning::Pool;
 use super::query::{Counts, Hit, IndexQuery};
-use super::search::Scratch;
+use super::scratch::Scratch;
 use super::{TenantIndex, each_bit};
 use crate::lexical::bit;
 
@@ -65,7 +65,7 @@ pub(super) fn add_matches(
 ) {
     let mut hits: HashMap<Item, &mut Hit> = hits.iter_mut().map(|hit| (hit.item, hit)).collect();
     for index in indexes {
-        let own: HashSet<u32> = hits.keys().filter_map(|item| index.slots.get(item).copied()).collect();
+        let own: HashSet<u32> = hits.keys().filter_map(|item| index.slot_of(*item)).collect();
         for term in terms.terms.iter().filter(|term| term.form.is_word() && !own.is_empty()) {
             index.lexicon.slots_of(&term.text, |slot| {
                 if own.contains(&slot)

@@ -1,9 +1,6 @@
 //! Search in an index that holds no vectors. An external service proposes candidates; they pass the same filter as any
 //! other item, and their cosines come from the stored vectors, so a stale candidate can neither appear nor rank wrongly.
 
-use std::cell::RefCell;
-use std::collections::HashMap;
-
 use waggle_domain::base::id::Item;
 use waggle_domain::graph::memory::Vector;
 
@@ -98,7 +95,7 @@ impl TenantIndex {
         segment: &mut Segment<'_>,
     ) -> Pool {
         let Some(vector) = query.vector else {
-            return self.pool(by_words, Lane::default(), segment.scratch, |_| None, |_| None);
+            return self.pool(by_words, Lane::default(), segment.scratch, &[], |_| None);
         };
         let stored = |slot: u32| self.stored(slot, vector.components.len(), external.vector_of);
         let centred = centre(std::slice::from_ref(segment), vector, query.tuning, |_, slot, sum| {
@@ -112,29 +109,29 @@ impl TenantIndex {
             components: &centred.components,
             scale: centred.scale,
         };
-        // Noted on the way, so that no vector is read twice.
-        let cosines: RefCell<HashMap<u32, f32>> = RefCell::default();
-        let meaning_of = |slot: u32| {
+        let compare = |slot: u32| {
             let stored = stored(slot)?;
-            let (whole, part) = dots(&stored, vector);
-            cosines.borrow_mut().insert(slot, whole.max(part));
-            let (whole, part) = dots(&stored, centred_vector);
-            Some(self.meaning(slot, whole, part) - centred.offset)
+            Some(self.nearness(
+                slot,
+                [dots(&stored, centred_vector), dots(&stored, vector)],
+                centred.offset,
+            ))
         };
         let Segment { scratch, passed, .. } = segment;
         let slots = self.slots_to_compare(external.candidates, &by_words.found, *passed, &scratch.passes);
+        let (found, cosines) = self.nearest_of(query, &slots, scratch, compare);
         let nearest = Lane {
-            found: self.nearest_of(query, &slots, scratch, meaning_of),
+            found,
             leading: query.tuning.neighbours_of,
         };
-        let cosine_of = |slot: u32| cosines.borrow().get(&slot).copied();
+
         Pool {
             is_centred: centred.is_centred,
-            ..self.pool(by_words, nearest, scratch, meaning_of, cosine_of)
+            ..self.pool(by_words, nearest, scratch, &cosines, compare)
         }
     }
 
-    /// Only slots that pass the filter, each once.
+    /// Only slots that pass the filter, each once and ascending.
     fn slots_to_compare(
         &self,
         candidates: Option<&Candidates>,
@@ -143,7 +140,7 @@ impl TenantIndex {
         passes: &[u64],
     ) -> Vec<u32> {
         let passing = |items: &[Item]| -> Vec<u32> {
-            let known = items.iter().filter_map(|item| self.slots.get(item).copied());
+            let known = items.iter().filter_map(|item| self.slot_of(*item));
             known.filter(|slot| bit(passes, *slot)).collect()
         };
         let mut slots = Vec::new();

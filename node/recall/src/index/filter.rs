@@ -238,6 +238,11 @@ impl Compiled {
         }
     }
 
+    /// Whether the segment has none of the wanted projects, as most segments of a whole tenant have not.
+    pub(super) fn excludes_all(&self) -> bool {
+        self.projects.as_ref().is_some_and(|passes| !passes.contains(&true))
+    }
+
     /// Marks what passes in `bits`; returns how many are in scope and how many pass.
     pub(super) fn mark(&self, index: &TenantIndex, bits: &mut Vec<u64>) -> (usize, usize) {
         bits.clear();
@@ -269,15 +274,15 @@ impl Compiled {
 
     fn narrow(&self, index: &TenantIndex, bits: &mut [u64]) -> (usize, usize) {
         let columns = &index.columns;
-        // Most segments of a whole tenant have none of the wanted projects.
-        if self.projects.as_ref().is_some_and(|passes| !passes.contains(&true)) {
+        if self.excludes_all() {
             bits.fill(0);
             return (0, 0);
         }
         if self.namespaces.is_some() || self.permitted.is_some() {
             keep(bits, |slot| self.readable(columns, slot));
         }
-        let excludes = |passes: &Vec<bool>| passes.contains(&false);
+        // Every segment knows the empty name, also if none of its items has it.
+        let excludes = |passes: &Vec<bool>| passes[usize::from(!index.has_projectless)..].contains(&false);
         if self.projects.as_ref().is_some_and(excludes) || self.session.is_some() || self.agent.is_some() {
             keep(bits, |slot| self.in_scope(columns, slot));
         }

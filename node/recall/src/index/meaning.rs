@@ -1,7 +1,6 @@
 //! The candidates by embedding, and the meaning and cosine of every candidate.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 
 use crate::lexical::bit;
 use crate::vectors::stored::RowBuffer;
@@ -10,14 +9,16 @@ use crate::vectors::{Query, Shortlist, Vectors};
 use super::centring::centre;
 use super::lanes::{self, Lane};
 use super::query::IndexQuery;
-use super::search::{Found, Scratch, Segment};
+use super::rows::Dots;
+use super::scratch::Scratch;
+use super::search::{Found, Segment};
 use super::top::Top;
 use super::{TenantIndex, each_bit};
 
 /// Rows that the sign scan hands to the exact comparison, of so many that pass the filter. Among 15,000 real vectors, 400 hold the
 /// nearest ten. The list grows with the square root from there.
 fn shortlist_length(passed: usize) -> f32 {
-    (400.0 * (passed as f32 / 15_000.0).sqrt()).clamp(400.0, 4_000.0)
+    (400.0 * (passed as f32 / 15_000.0).sqrt()).clamp(400.0, 1_000.0)
 }
 
 /// Which vectors are compared exactly.
@@ -29,6 +30,18 @@ enum Compared {
     Passing,
     Shortlist,
 }
+
+/// How near a slot is to the query.
+#[derive(Clone, Copy)]
+pub(super) struct Nearness {
+    /// To the centred query.
+    meaning: f32,
+    /// The best cosine of any of its vectors with the query as given.
+    cosine: f32,
+}
+
+/// The slots that were compared one by one, ascending, each with its cosine.
+type Cosines = Vec<(u32, f32)>;
 
 /// The candidates of a search in one segment.
 #[derive(Default)]
@@ -55,8 +68,7 @@ pub(super) fn search(
         .filter(|vector| vector.components.len() == first.dimensions)
     else {
         let pool = |(one, by_words): (&mut Segment<'_>, &Lane)| {
-            one.index
-                .pool(by_words, Lane::default(), one.scratch, |_| None, |_| None)
+            one.index.pool(by_words, Lane::default(), one.scratch, &[], |_| None)
         };
         return segments.iter_mut().zip(by_words).map(pool).collect();
     };
@@ -66,66 +78,48 @@ pub(super) fn search(
     });
     let given = first.vectors.query(vector.components, vector.scale);
     let prepared = first.vectors.query(&centred.components, centred.scale);
-    let meaning_of = |index: &TenantIndex, slot: u32| {
-        let (whole, part) = index.dots(&prepared, slot, &mut buffer.borrow_mut())?;
-        Some(index.meaning(slot, whole, part) - centred.offset)
+    let compare = |index: &TenantIndex, slot: u32| {
+        let dots = index.dots([&prepared, &given], slot, &mut buffer.borrow_mut())?;
+        Some(index.nearness(slot, dots, centred.offset))
     };
-    let cosine_of = |index: &TenantIndex, slot: u32| {
-        let (whole, part) = index.dots(&given, slot, &mut buffer.borrow_mut())?;
-        Some(whole.max(part))
-    };
-    // By segment and slot. Comparing a row while it is in the buffer costs less than reading it from its file again.
-    let cosines = RefCell::new(BTreeMap::new());
     let compared = compared(segments, query.tuning.exact_scan_max);
     let mut shortlists = match compared {
         Compared::Shortlist => shortlists(segments, &prepared),
         Compared::All | Compared::Passing => Vec::new(),
     };
-    let found = segments.iter_mut().enumerate().map(|(number, one)| {
-        let (index, passes) = (one.index, &one.scratch.passes);
-        let slots = match compared {
-            _ if one.passed == 0 => return Found::new(),
+    let mut found = Vec::new();
+    let mut cosines = Vec::new();
+    for (number, one) in segments.iter_mut().enumerate() {
+        let index = one.index;
+        let (nearest, own_cosines) = match compared {
+            _ if one.passed == 0 => Default::default(),
             Compared::All if index.stored.is_empty() => {
-                return index.scan(query, &prepared, centred.offset, one.scratch);
+                (index.scan(query, &prepared, centred.offset, one.scratch), Vec::new())
             }
-            Compared::All | Compared::Passing => each_bit(passes).collect(),
-            Compared::Shortlist => std::mem::take(&mut shortlists[number]),
+            Compared::All | Compared::Passing => {
+                let slots = Vec::from_iter(each_bit(&one.scratch.passes));
+                index.nearest_of(query, &slots, one.scratch, |slot| compare(index, slot))
+            }
+            Compared::Shortlist => {
+                let slots = std::mem::take(&mut shortlists[number]);
+                index.prefetch(&slots);
+                index.nearest_of(query, &slots, one.scratch, |slot| compare(index, slot))
+            }
         };
-        index.nearest_of(query, &slots, one.scratch, |slot| {
-            if matches!(compared, Compared::Shortlist) && !index.stored.is_empty() {
-                cosines.borrow_mut().insert((number, slot), cosine_of(index, slot)?);
-            }
-            meaning_of(index, slot)
-        })
-    });
-    let nearest = lanes::best(indexes, found.collect(), query.tuning);
-    let pools =
-        segments
-            .iter_mut()
-            .zip(by_words)
-            .zip(nearest)
-            .enumerate()
-            .map(|(number, ((one, by_words), nearest))| {
-                let index = one.index;
-                let cosine_of = |slot: u32| {
-                    cosines
-                        .borrow()
-                        .get(&(number, slot))
-                        .copied()
-                        .or_else(|| cosine_of(index, slot))
-                };
-                Pool {
-                    is_centred: centred.is_centred,
-                    ..index.pool(
-                        by_words,
-                        nearest,
-                        one.scratch,
-                        |slot| meaning_of(index, slot),
-                        cosine_of,
-                    )
-                }
-            });
-    pools.collect()
+        found.push(nearest);
+        cosines.push(own_cosines);
+    }
+    let mut pools = Vec::new();
+    for (number, nearest) in lanes::best(indexes, found, query.tuning).into_iter().enumerate() {
+        let Segment { index, scratch, .. } = &mut segments[number];
+        pools.push(Pool {
+            is_centred: centred.is_centred,
+            ..index.pool(&by_words[number], nearest, scratch, &cosines[number], |slot| {
+                compare(index, slot)
+            })
+        });
+    }
+    pools
 }
 
 /// The slots of each segment that are worth comparing. The segments share one list of whole texts and one of passages, because the
@@ -140,7 +134,7 @@ fn shortlists(segments: &[Segment<'_>], prepared: &Query) -> Vec<Vec<u32>> {
             table_of(one.index).offer(prepared, number, &mut near, |slot| bit(&one.scratch.passes, slot));
         }
         for (number, rows) in near.finish(segments.len()).into_iter().enumerate() {
-            slots[number].extend(table_of(segments[number].index).slots_of(rows));
+            slots[number].extend(table_of(segments[number].index).owners_of(rows));
         }
     }
     for own in &mut slots {
@@ -153,12 +147,8 @@ fn shortlists(segments: &[Segment<'_>], prepared: &Query) -> Vec<Vec<u32>> {
 fn compared(segments: &[Segment<'_>], exact_max: usize) -> Compared {
     let is_within = |count: &dyn Fn(&Segment<'_>) -> usize| segments.iter().map(count).sum::<usize>() <= exact_max;
     let passing_rows = |one: &Segment<'_>| {
-        let passages = one
-            .index
-            .passage_rows
-            .iter()
-            .filter(|(slot, _)| bit(&one.scratch.passes, **slot));
-        one.passed + passages.map(|(_, rows)| rows.len()).sum::<usize>()
+        let passages = each_bit(&one.scratch.passes).flat_map(|slot| one.index.parts_of(slot));
+        one.passed + passages.count()
     };
     if is_within(&|one| one.index.vectors.len() + one.index.passages.len()) {
         Compared::All
@@ -172,7 +162,7 @@ fn compared(segments: &[Segment<'_>], exact_max: usize) -> Compared {
 impl TenantIndex {
     /// A long memory is as near as its best passage. A message is half that, half its whole text, because a single sentence
     /// of it may not be what it is about. `part` is NaN for an item with one vector.
-    pub(super) fn meaning(&self, slot: u32, whole: f32, part: f32) -> f32 {
+    fn meaning(&self, slot: u32, whole: f32, part: f32) -> f32 {
         if !part.is_nan() && self.columns.is_turn(slot as usize) {
             f32::midpoint(whole, part)
         } else {
@@ -180,10 +170,18 @@ impl TenantIndex {
         }
     }
 
+    /// From its products with the centred query and with the query as given. `offset` is that of the centred one.
+    pub(super) fn nearness(&self, slot: u32, [centred, given]: [Dots; 2], offset: f32) -> Nearness {
+        Nearness {
+            meaning: self.meaning(slot, centred.0, centred.1) - offset,
+            cosine: given.0.max(given.1),
+        }
+    }
+
     /// Compares every vector that passes the filter.
     fn scan(&self, query: &IndexQuery<'_>, prepared: &Query, offset: f32, scratch: &mut Scratch) -> Found {
         let mut top = Top::new(&self.columns, query.tuning.candidates_per_lane);
-        let (passes, meanings) = (&scratch.passes, &mut scratch.meaning);
+        let (passes, meanings) = scratch.for_scan();
         let wanted = |slot| bit(passes, slot);
         // `max` ignores the initial NaN.
         self.passages.scan(prepared, wanted, |slot, dot| {
@@ -197,22 +195,24 @@ impl TenantIndex {
         top.finish(query.tuning.neighbours_of)
     }
 
-    /// Compares `slots`, which pass the filter and are distinct.
+    /// Compares `slots`, which pass the filter and ascend.
     pub(super) fn nearest_of(
         &self,
         query: &IndexQuery<'_>,
         slots: &[u32],
         scratch: &mut Scratch,
-        meaning_of: impl Fn(u32) -> Option<f32>,
-    ) -> Found {
+        compare: impl Fn(u32) -> Option<Nearness>,
+    ) -> (Found, Cosines) {
         let mut top = Top::new(&self.columns, query.tuning.candidates_per_lane);
+        let mut cosines = Vec::with_capacity(slots.len());
         for slot in slots {
-            if let Some(meaning) = meaning_of(*slot) {
-                scratch.meaning[*slot as usize] = meaning;
-                top.offer(meaning, *slot);
+            if let Some(near) = compare(*slot) {
+                scratch.set_meaning(*slot, near.meaning);
+                top.offer(near.meaning, *slot);
+                cosines.push((*slot, near.cosine));
             }
         }
-        top.finish(query.tuning.neighbours_of)
+        (top.finish(query.tuning.neighbours_of), cosines)
     }
 
     /// Joins both sorts of candidates, and compares those that were not compared yet.
@@ -221,8 +221,8 @@ impl TenantIndex {
         by_words: &Lane,
         nearest: Lane,
         scratch: &mut Scratch,
-        meaning_of: impl Fn(u32) -> Option<f32>,
-        cosine_of: impl Fn(u32) -> Option<f32>,
+        known: &[(u32, f32)],
+        compare: impl Fn(u32) -> Option<Nearness>,
     ) -> Pool {
         let mut slots: Vec<u32> = by_words
             .found
@@ -238,15 +238,17 @@ impl TenantIndex {
         }
         slots.sort_unstable();
         slots.dedup();
-        let compare = |slot: &u32| {
-            let meaning = &mut scratch.meaning[*slot as usize];
-            if meaning.is_nan() {
-                *meaning = meaning_of(*slot)?;
+        self.prefetch(&slots);
+        let cosine_of = |slot: &u32| {
+            if let Ok(at) = known.binary_search_by_key(slot, |(slot, _)| *slot) {
+                return Some(known[at].1);
             }
-            cosine_of(*slot)
+            let near = compare(*slot)?;
+            scratch.set_meaning(*slot, near.meaning);
+            Some(near.cosine)
         };
         Pool {
-            cosines: slots.iter().map(compare).collect(),
+            cosines: slots.iter().map(cosine_of).collect(),
             nearest: nearest.found,
             slots,
             is_centred: false,

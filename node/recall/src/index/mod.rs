@@ -28,11 +28,14 @@ mod origins;
 mod query;
 mod ranking;
 mod rows;
+mod runs;
 mod scoring;
+mod scratch;
 mod search;
 mod sections;
 mod segments;
 mod selection;
+mod slots;
 mod statements;
 mod terms;
 mod top;
@@ -51,9 +54,12 @@ use crate::vectors::stored::StoredRows;
 use crate::vectors::{NO_ROW, Vectors};
 use chains::{Chains, NO_CHAIN};
 use columns::{Also, Columns, Lists, NEVER, Row, flag};
+use conversations::Said;
 use names::{Names, Speakers};
+use runs::Column as _;
 pub use search::Focus;
 use segments::Segments;
+use slots::Slots;
 use terms::Words;
 
 pub use conditions::{Condition, TagFilter, tags_like_conditions};
@@ -77,7 +83,7 @@ pub struct TenantIndex {
     dimensions: usize,
     /// Vectors are not kept here.
     external: bool,
-    slots: HashMap<Item, u32>,
+    slots: Slots,
     columns: Columns,
     /// One bit a slot.
     alive: Vec<u64>,
@@ -96,9 +102,13 @@ pub struct TenantIndex {
     boxed: usize,
     lexicon: Lexicon,
     vectors: Vectors,
-    /// The further vectors of long texts, and their rows by slot.
+    /// The further vectors of long texts. A slot's rows there are a linked list: its first row by slot, and the next by row.
     passages: Vectors,
-    passage_rows: HashMap<u32, Vec<u32>>,
+    first_parts: Vec<u32>,
+    next_parts: Vec<u32>,
+    said: Said,
+    /// Whether any of its items ever had no project.
+    has_projectless: bool,
     names: Names,
     chains: Chains,
     /// Slots of the memories that came from a turn, which may itself be absent.
@@ -123,7 +133,7 @@ impl TenantIndex {
             model: model.to_owned(),
             dimensions,
             external: false,
-            slots: HashMap::new(),
+            slots: Slots::default(),
             columns: Columns::default(),
             alive: Vec::new(),
             memories: Vec::new(),
@@ -137,7 +147,10 @@ impl TenantIndex {
             lexicon: Lexicon::new(),
             vectors: Vectors::new(dimensions),
             passages: Vectors::new(dimensions),
-            passage_rows: HashMap::new(),
+            first_parts: Vec::new(),
+            next_parts: Vec::new(),
+            said: Said::default(),
+            has_projectless: false,
             names: Names::new(),
             chains: Chains::default(),
             memories_of: HashMap::new(),
@@ -168,6 +181,11 @@ impl TenantIndex {
     /// Whether it lacks items that did not fit into the node's budget.
     pub fn is_cut(&self) -> bool {
         self.is_cut
+    }
+
+    /// The slot of an item that lives in this segment.
+    fn slot_of(&self, item: Item) -> Option<u32> {
+        self.slots.find(item, &self.columns.item)
     }
 
     /// Whether it holds the item.
@@ -239,8 +257,8 @@ impl TenantIndex {
             (when, document.turn_index, &document.from_turns, document.kind.is_none()),
             (&document.also_sessions, &document.also_agent_keys),
         ));
-        let slot = match self.slots.get(&document.item) {
-            Some(slot) if self.columns.fingerprint[*slot as usize] == fingerprint => *slot,
+        let slot = match self.slot_of(document.item) {
+            Some(slot) if self.columns.fingerprint[slot as usize] == fingerprint => slot,
             known => {
                 if known.is_some() {
                     self.remove(document.item);
@@ -262,7 +280,10 @@ impl TenantIndex {
         self.columns.confidence[at] = document.confidence;
         self.columns.valid_from[at] = document.valid_from.0;
         self.ended -= usize::from(self.columns.valid_to[at] != NEVER);
-        self.columns.valid_to[at] = document.valid_to.map_or(NEVER, |end| end.0);
+        let end = document.valid_to.map_or(NEVER, |end| end.0);
+        if self.columns.valid_to[at] != end {
+            self.columns.valid_to[at] = end;
+        }
         self.ended += usize::from(self.columns.valid_to[at] != NEVER);
         if document.valid_to.is_some() {
             set_bit(&mut self.ending, slot);
@@ -333,19 +354,21 @@ impl TenantIndex {
         self.total_length += u64::from(length);
         self.columns.push(row);
         set_bit(&mut self.alive, slot);
-        self.slots.insert(document.item, slot);
+        self.slots.insert(slot, &self.columns.item);
         slot
     }
 
     /// Finds its neighbours and, for a memory, its turns.
     fn link(&mut self, slot: u32, row: &mut Row) {
         row.chain = NO_CHAIN;
+        self.has_projectless |= row.project == 0;
         if row.kind != 0 {
             set_bit(&mut self.memories, slot);
         }
         if row.turn_index != u32::MAX {
             row.chain = self.chains.insert((row.project, row.session), row.turn_index, slot);
         }
+        self.said.add(slot, row, self.names.agents.name(row.agent));
         let Some(lists) = &row.lists else { return };
         self.boxed += lists.boxed_bytes();
         for turn in &lists.from_turns {
@@ -355,7 +378,7 @@ impl TenantIndex {
 
     /// Takes an item out, at once; its slot is reclaimed by [`Self::compact_if_needed`]. Returns whether it was there.
     pub fn remove(&mut self, item: Item) -> bool {
-        let Some(slot) = self.slots.remove(&item) else {
+        let Some(slot) = self.slots.remove(item, &self.columns.item) else {
             return false;
         };
         let at = slot as usize;
@@ -372,6 +395,7 @@ impl TenantIndex {
         }
         self.ended -= usize::from(self.columns.valid_to[at] != NEVER);
         self.speakers.remove(self.columns.speaker[at]);
+        self.said.remove(slot, self.columns.chain[at]);
         self.chains
             .remove(self.columns.chain[at], self.columns.turn_index[at], slot);
         let Some(lists) = self.columns.lists[at].take() else {
@@ -395,12 +419,14 @@ impl TenantIndex {
         self.columns.shrink();
         self.vectors.shrink();
         self.passages.shrink();
+        self.first_parts.shrink();
+        self.next_parts.shrink();
     }
 
     /// Bytes held, for the budget of the node: counted, not measured, and within some 10 % of the truth.
     pub fn resident_bytes(&self) -> usize {
         size_of::<Self>()
-            + self.slots.capacity() * 8 / 7 * (size_of::<(Item, u32)>() + 1)
+            + self.slots.resident_bytes()
             + self.columns.resident_bytes()
             + self.boxed
             + self.statement_bytes()
@@ -408,8 +434,9 @@ impl TenantIndex {
             + self.lexicon.resident_bytes()
             + self.vectors.resident_bytes()
             + self.passages.resident_bytes()
-            + self.passages.len() * 4
-            + self.passage_rows.capacity() * 8 / 7 * 33
+            + self.first_parts.resident_bytes()
+            + self.next_parts.resident_bytes()
+            + self.said.resident_bytes()
             + self.names.resident_bytes()
             + self.chains.resident_bytes()
             + self.memories_of.capacity() * 8 / 7 * 41

@@ -14,6 +14,7 @@ use super::filter::{Compiled, Verdict};
 use super::query::Filter;
 use super::top::Top;
 use crate::lexical::bit;
+use crate::vectors::Query;
 use crate::vectors::stored::RowBuffer;
 
 /// Up to so many documents all are compared; above, those that share a rare word. So a write costs about the same in a
@@ -40,22 +41,19 @@ impl TenantIndex {
         if components.len() != self.dimensions {
             return Vec::new();
         }
-        let mut found = self.gather(|index| index.own_nearest(text, (components, scale), filter, limit));
+        let query = self.vectors.query(components, scale);
+        let mut found = self.gather(|index| index.own_nearest(text, &query, filter, limit));
         // Stable, so that ties keep the order that their segment gave them.
         found.sort_by(|a, b| b.1.total_cmp(&a.1));
         found.truncate(limit);
         found
     }
 
-    fn own_nearest(
-        &self,
-        text: &str,
-        (components, scale): (&[i8], f32),
-        filter: &Filter,
-        limit: usize,
-    ) -> Vec<(Item, f32)> {
+    fn own_nearest(&self, text: &str, prepared: &Query, filter: &Filter, limit: usize) -> Vec<(Item, f32)> {
         let compiled = Compiled::new(filter, &self.names);
-        let prepared = self.vectors.query(components, scale);
+        if compiled.excludes_all() {
+            return Vec::new();
+        }
         let mut top = Top::new(&self.columns, limit);
         if self.len() > COMPARED_MAX {
             // Only these are looked at: nothing here grows with the tenant.
@@ -63,11 +61,11 @@ impl TenantIndex {
                 bit(&self.alive, *slot) && compiled.verdict(&self.columns, *slot as usize) == Verdict::Passes
             };
             let slots = self.slots_sharing_rare_words(text).into_iter().filter(passes);
-            self.compare_wholes(&prepared, slots, |slot, cosine| top.offer(cosine, slot));
+            self.compare_wholes(prepared, slots, |slot, cosine| top.offer(cosine, slot));
         } else {
             let passes = compiled.passing(self);
             self.scan_wholes(
-                &prepared,
+                prepared,
                 |slot| bit(&passes, slot),
                 |slot, cosine| top.offer(cosine, slot),
             );
@@ -91,9 +89,9 @@ impl TenantIndex {
         let mut buffer = RowBuffer::default();
         for (score, id) in scored {
             let dots = self.with_slot(Item::Memory(*id), |index, slot| {
-                index.dots(&query, slot as u32, &mut buffer)
+                index.dots([&query], slot as u32, &mut buffer)
             });
-            if let Some((whole, _)) = dots.flatten() {
+            if let Some([(whole, _)]) = dots.flatten() {
                 *score = score.max(whole);
             }
         }

@@ -203,6 +203,8 @@ pub struct Hit {
     pub matched_terms: Vec<String>,
     /// What the score is made of.
     pub parts: Parts,
+    /// Which of a search's wordings ranked it best.
+    pub wording: usize,
 }
 
 impl Hit {
@@ -219,6 +221,7 @@ impl Hit {
             dense_rank: None,
             matched_terms: Vec::new(),
             parts: Parts::default(),
+            wording: 0,
         }
     }
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 
 use waggle_domain::base::id::Item;
 use waggle_language::text::QueryTerms;
+use waggle_language::text::cues::asks_about_assistant;
 
 use super::columns::Age;
 use super::meaning::Pool;
@@ -21,6 +22,8 @@ pub(super) struct Overall<'a> {
     pub(super) best_said: Option<Similarity>,
     /// The speaker whom the query names, if it names exactly one.
     pub(super) speaker: Option<&'a str>,
+    /// False if the query asks what the assistant said.
+    pub(super) prefers_user: bool,
 }
 
 /// The place of a result among those of any segment.
@@ -65,6 +68,7 @@ pub(super) fn rank(
         best_meaning: nearest.fold(0.0, |best, (meaning, _)| f32::max(best, *meaning)),
         best_said: scorers.iter().filter_map(Scorer::best_said).reduce(Similarity::max),
         speaker: speakers.first().copied().filter(|_| speakers.len() == 1),
+        prefers_user: !asks_about_assistant(query.text),
     };
     answer.no_match = !scorers.iter().any(|scorer| scorer.anything_matches(&by_words.known));
     let (mut found, mut judged) = (Vec::new(), Vec::new());

@@ -4,14 +4,39 @@ use super::{TenantIndex, each_bit};
 use crate::vectors::stored::RowBuffer;
 use crate::vectors::{NO_ROW, Query};
 
+/// The dot products with a slot's whole text and with its best part, which is NaN if it has none.
+pub(super) type Dots = (f32, f32);
+
 impl TenantIndex {
     pub(super) fn row_of(&self, slot: u32) -> Option<u32> {
         Some(self.columns.vector_row[slot as usize]).filter(|row| *row != NO_ROW)
     }
 
     /// The rows of its passages.
-    pub(super) fn parts_of(&self, slot: u32) -> &[u32] {
-        self.passage_rows.get(&slot).map_or(&[], Vec::as_slice)
+    pub(super) fn parts_of(&self, slot: u32) -> impl Iterator<Item = u32> {
+        let first = self
+            .first_parts
+            .get(slot as usize)
+            .copied()
+            .filter(|row| *row != NO_ROW);
+        std::iter::successors(first, |row| {
+            Some(self.next_parts[*row as usize]).filter(|next| *next != NO_ROW)
+        })
+    }
+
+    /// Makes a row of `passages` the last of a slot's.
+    pub(super) fn add_part(&mut self, slot: u32, row: u32) {
+        if self.next_parts.len() <= row as usize {
+            self.next_parts.resize(row as usize + 1, NO_ROW);
+        }
+        if self.first_parts.len() <= slot as usize {
+            self.first_parts.resize(slot as usize + 1, NO_ROW);
+        }
+        self.next_parts[row as usize] = NO_ROW;
+        match self.parts_of(slot).last() {
+            Some(last) => self.next_parts[last as usize] = row,
+            None => self.first_parts[slot as usize] = row,
+        }
     }
 
     /// In a file, the passages follow the whole text. `None` for a slot whose rows are resident.
@@ -30,15 +55,37 @@ impl TenantIndex {
         ))
     }
 
-    /// The dot products with a slot's whole text and with its best part, which is NaN if it has none.
-    pub(super) fn dots(&self, query: &Query, slot: u32, buffer: &mut RowBuffer) -> Option<(f32, f32)> {
-        let (row, parts) = (self.row_of(slot)?, self.parts_of(slot));
-        if let Some(rows) = self.stored_rows(slot, parts.len(), buffer) {
-            let mut cosines = rows.map(|components| query.cosine_of(components, self.vectors.scale(row)));
-            return Some((cosines.next()?, cosines.fold(f32::NAN, f32::max)));
+    /// A row in a file is read and checked once for all queries.
+    pub(super) fn dots<const N: usize>(
+        &self,
+        queries: [&Query; N],
+        slot: u32,
+        buffer: &mut RowBuffer,
+    ) -> Option<[Dots; N]> {
+        let row = self.row_of(slot)?;
+        let Some(mut rows) = self.stored_rows(slot, self.parts_of(slot).count(), buffer) else {
+            return Some(queries.map(|query| {
+                let parts = self.parts_of(slot).map(|part| self.passages.cosine(query, part));
+                (self.vectors.cosine(query, row), parts.fold(f32::NAN, f32::max))
+            }));
+        };
+        let scale = self.vectors.scale(row);
+        let whole = rows.next()?;
+        let mut all = queries.map(|query| (query.cosine_of(whole, scale), f32::NAN));
+        for part in rows {
+            for (query, (_, best)) in queries.iter().zip(&mut all) {
+                *best = best.max(query.cosine_of(part, scale));
+            }
         }
-        let parts = parts.iter().map(|row| self.passages.cosine(query, *row));
-        Some((self.vectors.cosine(query, row), parts.fold(f32::NAN, f32::max)))
+        Some(all)
+    }
+
+    /// Reads into the cache what comparing these slots needs.
+    pub(super) fn prefetch(&self, slots: &[u32]) {
+        let wholes = Vec::from_iter(slots.iter().filter_map(|slot| self.row_of(*slot)));
+        let parts = Vec::from_iter(slots.iter().flat_map(|slot| self.parts_of(*slot)));
+        self.vectors.prefetch(&wholes);
+        self.passages.prefetch(&parts);
     }
 
     /// Calls `found` with the cosine of the whole text of each of these slots that has a vector.
@@ -98,16 +145,17 @@ impl TenantIndex {
         if row != NO_ROW {
             self.vectors.remove(row);
         }
-        for row in self.passage_rows.remove(&slot).unwrap_or_default() {
+        for row in Vec::from_iter(self.parts_of(slot)) {
             self.passages.remove(row);
+            self.first_parts[slot as usize] = NO_ROW;
         }
         let mut rows = components.chunks_exact(self.dimensions.max(1));
         if let Some(whole) = rows.next() {
             self.columns.vector_row[slot as usize] = self.vectors.insert(slot, whole, scale);
         }
-        let passages: Vec<u32> = rows.map(|row| self.passages.insert(slot, row, scale)).collect();
-        if !passages.is_empty() {
-            self.passage_rows.insert(slot, passages);
+        for part in rows {
+            let row = self.passages.insert(slot, part, scale);
+            self.add_part(slot, row);
         }
     }
 }

@@ -7,7 +7,6 @@ use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_domain::graph::attributes::Provenance;
 use waggle_language::text::QueryTerms;
-use waggle_language::text::cues::asks_about_assistant;
 
 use super::TenantIndex;
 use super::columns::flag;
@@ -15,7 +14,7 @@ use super::filter::Compiled;
 use super::meaning::Pool;
 use super::query::{Hit, IndexQuery};
 use super::ranking::{Overall, Place};
-use super::search::Scratch;
+use super::scratch::Scratch;
 use crate::lexical::bit;
 use crate::rank::Parts;
 use crate::rank::score::{Signals, Similarity, score};
@@ -124,9 +123,9 @@ impl<'a> Scorer<'a> {
         let mut turns = columns
             .source_turns(slot)
             .iter()
-            .filter_map(|turn| index.slots.get(&Item::Turn(*turn)));
+            .filter_map(|turn| index.slot_of(Item::Turn(*turn)));
         !self.is_stored(slot)
-            && turns.any(|turn| bit(&self.scratch.passes, *turn))
+            && turns.any(|turn| bit(&self.scratch.passes, turn))
             && index
                 .names
                 .tags
@@ -150,7 +149,7 @@ impl<'a> Scorer<'a> {
     }
 
     fn meaning(&self, slot: usize) -> Option<f32> {
-        Some(self.scratch.meaning[slot]).filter(|meaning| !meaning.is_nan())
+        self.scratch.meaning(slot)
     }
 
     fn similarity(&self, slot: usize) -> Similarity {
@@ -185,7 +184,7 @@ impl<'a> Scorer<'a> {
         let analysis = &self.terms.analysis;
         let asks =
             (flag::SAYS_WHEN * u16::from(analysis.asks_when)) | (flag::SAYS_NUMBER * u16::from(analysis.asks_number));
-        let prefers_user = !asks_about_assistant(query.text);
+
         // What a coding agent found out matters as much as what it was asked.
         let coding: Vec<u32> = index.coding_agents().collect();
 
@@ -218,7 +217,7 @@ impl<'a> Scorer<'a> {
                 same_session: session == Some(columns.session[slot]),
                 same_agent: agent == Some(columns.agent[slot]),
                 stored: self.is_stored(slot),
-                secondary: prefers_user
+                secondary: overall.prefers_user
                     && flags & flag::SECONDARY != 0
                     && !(columns.is_turn(slot) && coding.contains(&columns.agent[slot])),
                 confidence: columns.confidence[slot],
@@ -260,8 +259,8 @@ impl<'a> Scorer<'a> {
     fn is_by(&self, slot: usize, speaker: u32) -> bool {
         let columns = &self.index.columns;
         let turns = columns.source_turns(slot).iter();
-        let mut turns = turns.filter_map(|turn| self.index.slots.get(&Item::Turn(*turn)));
-        columns.speaker[slot] == speaker || turns.any(|turn| columns.speaker[*turn as usize] == speaker)
+        let mut turns = turns.filter_map(|turn| self.index.slot_of(Item::Turn(*turn)));
+        columns.speaker[slot] == speaker || turns.any(|turn| columns.speaker[turn as usize] == speaker)
     }
 
     /// Whether a turn's memories were ended, and none of them holds.
@@ -326,8 +325,8 @@ impl<'a> Scorer<'a> {
         let source = turns
             .first()
             .filter(|turn| !self.query.tuning.finds_fragments && self.index.coding_turn(**turn).is_some())
-            .and_then(|turn| self.index.slots.get(&Item::Turn(*turn)));
-        let candidate = source.and_then(|source| self.candidates().find(|(slot, _)| *slot == *source as usize));
+            .and_then(|turn| self.index.slot_of(Item::Turn(*turn)));
+        let candidate = source.and_then(|source| self.candidates().find(|(slot, _)| *slot == source as usize));
         let (slot, cosine) = candidate
             .filter(|(source, _)| self.scratch.words[*source] >= self.scratch.words[slot])
             .unwrap_or((slot, one.cosine));

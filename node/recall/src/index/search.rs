@@ -1,6 +1,5 @@
 //! One search: filter, candidates by keyword and by embedding, and their scores.
 
-use std::cell::RefCell;
 use std::collections::HashSet;
 
 use waggle_domain::base::id::Item;
@@ -12,24 +11,11 @@ use super::external::External;
 use super::filter::{Compiled, count, keep};
 use super::lanes::{self, Lane};
 use super::query::{Counts, Hit, IndexAnswer, IndexQuery};
+use super::scratch::{Scratch, with_scratches};
 use super::top::Top;
 use super::{TenantIndex, explain, meaning, ranking};
 use crate::lexical::{Collection, Weighted, bit};
 use crate::vectors::NO_ROW;
-
-/// Numbers of one search, one place a slot. A thread keeps those of the largest segment for its next search.
-#[derive(Default)]
-pub(super) struct Scratch {
-    pub(super) passes: Vec<u64>,
-    /// BM25; 0 where no word matches.
-    pub(super) words: Vec<f32>,
-    /// Centred meaning; NaN where there is none.
-    pub(super) meaning: Vec<f32>,
-}
-
-thread_local! {
-    static SCRATCH: RefCell<Scratch> = RefCell::default();
-}
 
 /// What a lane found: its best, and among them the very best, whose neighbours count, first.
 pub(super) type Found = Vec<(f32, u32)>;
@@ -71,35 +57,33 @@ impl TenantIndex {
         let permissions = focus.permissions;
         let external = focus.external.filter(|_| self.external);
         self.with_segments(|indexes| {
-            let mut scratches: Vec<Scratch> = indexes.iter().map(|_| Scratch::default()).collect();
-            let largest = (0..indexes.len()).max_by_key(|number| indexes[*number].columns.len());
-            scratches[largest.unwrap_or(0)] = SCRATCH.take();
-            let mut answer = IndexAnswer::default();
-            let marked = indexes.iter().zip(&mut scratches).map(|(index, scratch)| {
-                let filter = Compiled::new(query.filter, &index.names).permitted(permissions, &index.names);
-                let (in_scope, mut passed) = filter.mark(index, &mut scratch.passes);
-                if let Some(among) = focus.among {
-                    keep(&mut scratch.passes, |slot| among.contains(&index.columns.item[slot]));
-                    passed = count(&scratch.passes);
-                }
-                answer.awaiting_vectors += index.awaiting_among(&scratch.passes);
-                answer.counts = Counts {
-                    documents: answer.counts.documents + if permissions.is_some() { in_scope } else { index.len() },
-                    in_scope: answer.counts.in_scope + in_scope,
-                    passed: answer.counts.passed + passed,
-                    ..Counts::default()
-                };
-                Segment {
-                    index,
-                    filter,
-                    scratch,
-                    passed,
-                }
-            });
-            let mut segments: Vec<Segment<'_>> = marked.collect();
-            self.search_segments(indexes, &mut segments, query, external, focus.speaker, &mut answer);
-            SCRATCH.set(scratches.swap_remove(largest.unwrap_or(0)));
-            answer
+            with_scratches(indexes, |scratches| {
+                let mut answer = IndexAnswer::default();
+                let marked = indexes.iter().zip(scratches).map(|(index, scratch)| {
+                    let filter = Compiled::new(query.filter, &index.names).permitted(permissions, &index.names);
+                    let (in_scope, mut passed) = filter.mark(index, &mut scratch.passes);
+                    if let Some(among) = focus.among {
+                        keep(&mut scratch.passes, |slot| among.contains(&index.columns.item[slot]));
+                        passed = count(&scratch.passes);
+                    }
+                    answer.awaiting_vectors += index.awaiting_among(&scratch.passes);
+                    answer.counts = Counts {
+                        documents: answer.counts.documents + if permissions.is_some() { in_scope } else { index.len() },
+                        in_scope: answer.counts.in_scope + in_scope,
+                        passed: answer.counts.passed + passed,
+                        ..Counts::default()
+                    };
+                    Segment {
+                        index,
+                        filter,
+                        scratch,
+                        passed,
+                    }
+                });
+                let mut segments: Vec<Segment<'_>> = marked.collect();
+                self.search_segments(indexes, &mut segments, query, external, focus.speaker, &mut answer);
+                answer
+            })
         })
     }
 
@@ -123,8 +107,7 @@ impl TenantIndex {
         }
         let by_words = search_words(indexes, segments, query, &terms, speaker);
         for Segment { index, scratch, .. } in segments.iter_mut() {
-            scratch.meaning.clear();
-            scratch.meaning.resize(index.columns.len(), f32::NAN);
+            scratch.forget_meanings(index.columns.len());
         }
         let pools = match (external, &mut *segments) {
             (Some(external), [only]) => vec![self.search_stored_vectors(query, external, &by_words.lanes[0], only)],
@@ -146,12 +129,12 @@ impl TenantIndex {
         }
     }
 
-    /// The best documents of this segment by their BM25 in `scratch`.
-    fn best_by_words(&self, query: &IndexQuery<'_>, scratch: &Scratch) -> Found {
+    /// The best documents of this segment by their BM25 in `scratch`, from `floor` on.
+    fn best_by_words(&self, query: &IndexQuery<'_>, scratch: &Scratch, floor: f32) -> Found {
         let mut top = Top::new(&self.columns, query.tuning.candidates_per_lane);
         for (first, scores) in (0..).step_by(64).zip(scratch.words.chunks(64)) {
             // Most blocks hold nothing that can still win, and this test takes a few vector instructions.
-            let bar = top.bar().max(f32::MIN_POSITIVE);
+            let bar = top.bar().max(floor);
             if scores.iter().fold(false, |any, score| any | (*score >= bar)) {
                 for (slot, score) in (first..).zip(scores) {
                     if *score >= bar && bit(&scratch.passes, slot) {
@@ -169,8 +152,21 @@ impl TenantIndex {
         if self.columns.session[slot] == 0 {
             return [None; 4];
         }
+        let chain = self.columns.chain[slot];
+        let position = self.columns.turn_index[slot];
+        // The turns of a session are mostly in adjacent slots, which are in the cache already.
+        let adjacent = [-2, -1, 1, 2].map(|step: i32| {
+            let near = (slot as u32)
+                .checked_add_signed(step)
+                .filter(|near| bit(passes, *near))?;
+            let is_there = Some(self.columns.turn_index[near as usize]) == position.checked_add_signed(step);
+            (is_there && self.columns.chain[near as usize] == chain).then_some(near)
+        });
+        if chain != super::NO_CHAIN && !adjacent.contains(&None) {
+            return adjacent;
+        }
         self.chains
-            .around(self.columns.chain[slot], self.columns.turn_index[slot])
+            .around(chain, position)
             .map(|near| near.filter(|near| bit(passes, *near)))
     }
 
@@ -218,6 +214,17 @@ fn score_without_name(
     }
 }
 
+/// One bit for each of so many slots that does not pass, up to the last such slot. Those are mostly memories that have ended, and a
+/// stored index has its memories first.
+fn left_out(passes: &[u64], slots: usize) -> Vec<u64> {
+    let mut bits = Vec::from_iter(passes.iter().map(|word| !word));
+    if let Some(last) = bits.get_mut(slots / 64) {
+        *last &= (1 << (slots % 64)) - 1;
+    }
+    bits.truncate(bits.iter().rposition(|word| *word != 0).map_or(0, |last| last + 1));
+    bits
+}
+
 /// BM25, with the terms' frequencies and the average length of all segments together.
 fn search_words(
     indexes: &[&TenantIndex],
@@ -239,15 +246,17 @@ fn search_words(
             is_word: term.form.is_word(),
         })
         .collect();
-    let frequency = |term: &Weighted<'_>| -> usize {
-        let own = segments.iter().map(|one| {
-            let leaves_out = one.index.dead > 0 || one.passed < one.index.len();
-            let counted = leaves_out.then_some(one.scratch.passes.as_slice());
-            one.index.lexicon.frequency_among(term.text, counted)
-        });
-        own.sum()
-    };
-    let frequencies: Vec<usize> = weighted.iter().map(frequency).collect();
+    let mut frequencies = vec![0; weighted.len()];
+    for one in segments.iter().filter(|one| one.passed > 0) {
+        let left_out = left_out(&one.scratch.passes, one.index.columns.len());
+        for (term, frequency) in weighted.iter().zip(&mut frequencies) {
+            *frequency += one.index.lexicon.frequency_without(term.text, &left_out);
+        }
+    }
+    // The best scores of the segments so far. Nothing below the last of them can be a candidate.
+    let mut best: Vec<f32> = Vec::new();
+    let mut floor = f32::MIN_POSITIVE;
+    let most = query.tuning.candidates_per_lane.max(1);
     let total_length: u64 = indexes.iter().map(|index| index.total_length).sum();
     let documents: usize = indexes.iter().map(|index| index.len()).sum();
     let (count, mut idf_share) = (segments.iter().map(|one| one.passed).sum(), 0.0);
@@ -266,7 +275,13 @@ fn search_words(
         if let Some(name) = speaker {
             score_without_name(index, name, &weighted, collection, &mut scratch.words);
         }
-        index.best_by_words(query, scratch)
+        let found = index.best_by_words(query, scratch, floor);
+        best.extend(found.iter().map(|(score, _)| *score));
+        if best.len() > most {
+            floor = *best.select_nth_unstable_by(most - 1, |a, b| b.total_cmp(a)).1;
+            best.truncate(most);
+        }
+        found
     });
     let lanes = lanes::best(indexes, found.collect(), query.tuning);
     ByWords {

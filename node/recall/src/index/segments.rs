@@ -25,18 +25,21 @@ struct Hints {
 }
 
 impl TenantIndex {
-    /// A read-only view of indexes of one model that hold their vectors, for one call. `is_cut` says that further ones were
-    /// left out.
-    pub fn combining(model: &str, dimensions: usize, mut all: Vec<Arc<RwLock<Self>>>, is_cut: bool) -> Self {
+    /// A read-only view of indexes of one model that hold their vectors, for one call.
+    pub fn combining(model: &str, dimensions: usize, mut all: Vec<Arc<RwLock<Self>>>) -> Self {
         all.sort_unstable_by_key(Arc::as_ptr);
         let mut combined = Self::new(model, dimensions);
-        combined.is_cut = is_cut;
+
         for segment in all.iter().map(|segment| segment.read()) {
             combined.is_cut |= segment.is_cut;
             combined.ended += segment.ended;
         }
         combined.segments.all = all;
         combined
+    }
+
+    pub(crate) fn is_combined(&self) -> bool {
+        !self.segments.all.is_empty()
     }
 
     /// Reads all segments at one moment. An ordinary index is its own only segment.
@@ -60,13 +63,13 @@ impl TenantIndex {
     pub(super) fn with_slot<T>(&self, item: Item, read: impl FnOnce(&Self, usize) -> T) -> Option<T> {
         let all = &self.segments.all;
         if all.is_empty() {
-            return Some(read(self, *self.slots.get(&item)? as usize));
+            return Some(read(self, self.slot_of(item)? as usize));
         }
         let mut hints = self.segments.hints.lock();
         let first = hints.found.get(&item).copied().unwrap_or(hints.last);
         let (number, index, slot) = (first..all.len()).chain(0..first).find_map(|number| {
             let index = all[number].read();
-            let slot = *index.slots.get(&item)?;
+            let slot = index.slot_of(item)?;
             Some((number, index, slot))
         })?;
         hints.last = number;

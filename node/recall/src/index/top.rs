@@ -18,7 +18,7 @@ impl<'a> Top<'a> {
         Self {
             columns,
             most,
-            kept: Vec::with_capacity(most * 2),
+            kept: Vec::new(),
             bar: f32::NEG_INFINITY,
         }
     }

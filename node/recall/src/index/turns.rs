@@ -56,6 +56,35 @@ impl TenantIndex {
         near.unwrap_or_default()
     }
 
+    /// The turns around a turn that `joins` ties to it, each to the next, up to `reach` on either side.
+    pub(crate) fn turns_joined(
+        &self,
+        id: TurnId,
+        reach: u32,
+        joins: impl Fn(&IndexedTurn, &IndexedTurn) -> bool,
+    ) -> Vec<IndexedTurn> {
+        let joined = self.with_slot(Item::Turn(id), |index, slot| {
+            let mut turns = Vec::from_iter(index.turn_in(slot as u32));
+            let (earlier, later) = index
+                .chains
+                .beside(index.columns.chain[slot], index.columns.turn_index[slot]);
+            for before in earlier.take(reach as usize).filter_map(|slot| index.turn_in(slot)) {
+                if !joins(&before, &turns[0]) {
+                    break;
+                }
+                turns.insert(0, before);
+            }
+            for after in later.take(reach as usize).filter_map(|slot| index.turn_in(slot)) {
+                if !joins(&turns[turns.len() - 1], &after) {
+                    break;
+                }
+                turns.push(after);
+            }
+            turns
+        });
+        joined.unwrap_or_default()
+    }
+
     /// How many named speakers a turn's session has near it.
     pub(crate) fn speakers_around(&self, id: TurnId) -> usize {
         const REACH: u32 = 100;

@@ -7,6 +7,7 @@ mod postings;
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, BuildHasherDefault, Hasher};
+use std::hint::select_unpredictable;
 
 pub(crate) use encoding::EncodedLexicon;
 pub(crate) use key::HashKey;
@@ -111,7 +112,7 @@ impl Lexicon {
         // Lengths repeat, so their part of the formula is worked out once for each that is common.
         let norm =
             |length: u16| collection.k1 * (1.0 - collection.b + collection.b * f32::from(length) / average.max(1.0));
-        let table: Vec<f32> = (0..256_u16).map(norm).collect();
+        let table: [f32; 256] = std::array::from_fn(|length| norm(length as u16));
         let norm = |length: u16| table.get(usize::from(length)).copied().unwrap_or_else(|| norm(length));
         let hashes: Vec<u64> = terms.iter().map(|term| self.hasher.hash_one(term.text)).collect();
         let frequencies = collection.frequencies;
@@ -125,13 +126,11 @@ impl Lexicon {
             // What holds the term outside is scored all the same: an empty answer tells that it exists.
             let gain = term.weight * rarity((*frequency).max(1)) * (collection.k1 + 1.0) / full.max(f32::EPSILON);
             if let Some(postings) = self.terms.get(hash) {
-                for (slot, count) in postings.iter() {
-                    let slot = slot as usize;
-                    let (Some(length), Some(score)) = (collection.lengths.get(slot), scores.get_mut(slot)) else {
-                        break;
-                    };
-                    *score += gain * count / (count + norm(*length));
-                }
+                let end = scores.len().min(collection.lengths.len());
+                let (scores, lengths) = (&mut scores[..end], &collection.lengths[..end]);
+                postings.iter().visit_below(end, |slot, count| {
+                    scores[slot] += gain * count / (count + norm(lengths[slot]));
+                });
             }
             in_passages.extend(self.passage_terms.get(hash).map(|postings| (gain, postings)));
         }
@@ -141,12 +140,44 @@ impl Lexicon {
 
     /// In how many slots the term stands, dead ones included.
     pub(crate) fn frequency(&self, term: &str) -> usize {
-        self.slots_with(self.hasher.hash_one(term), None)
+        self.slots_with(self.hasher.hash_one(term))
     }
 
-    /// The same among the slots that are set in `counted`, if that is given.
-    pub(crate) fn frequency_among(&self, term: &str, counted: Option<&[u64]>) -> usize {
-        self.slots_with(self.hasher.hash_one(term), counted)
+    /// The same without the slots that are set in `left_out`. It reads the postings only as far as those go.
+    pub(crate) fn frequency_without(&self, term: &str, left_out: &[u64]) -> usize {
+        let hash = self.hasher.hash_one(term);
+        let all = self.slots_with(hash);
+        if all == 0 || left_out.is_empty() {
+            return all;
+        }
+        let own = self.bits_of(hash, left_out.len());
+        let both = own
+            .iter()
+            .zip(left_out)
+            .map(|(own, left_out)| (own & left_out).count_ones() as usize);
+        all.saturating_sub(both.sum())
+    }
+
+    /// One bit for each slot that holds the term, as far as so many words of 64 go.
+    pub(crate) fn slots_as_bits(&self, term: &str, words: usize) -> Vec<u64> {
+        self.bits_of(self.hasher.hash_one(term), words)
+    }
+
+    fn bits_of(&self, hash: u64, words: usize) -> Vec<u64> {
+        let mut bits = vec![0; words];
+        let mut set = |slot: usize| bits[slot / 64] |= 1 << (slot % 64);
+        if let Some(postings) = self.terms.get(&hash) {
+            postings.iter().visit_below(64 * words, |slot, _| set(slot));
+        }
+        if let Some(postings) = self.passage_terms.get(&hash) {
+            let end = self
+                .passages
+                .partition_point(|passage| (passage.slot as usize) < 64 * words);
+            postings
+                .iter()
+                .visit_below(end, |number, _| set(self.passages[number].slot as usize));
+        }
+        bits
     }
 
     /// Calls `found` once for each slot that holds the term.
@@ -154,17 +185,9 @@ impl Lexicon {
         self.each_slot(self.hasher.hash_one(term), found);
     }
 
-    fn slots_with(&self, hash: u64, counted: Option<&[u64]>) -> usize {
-        let Some(counted) = counted else {
-            return [&self.terms, &self.passage_terms]
-                .into_iter()
-                .filter_map(|terms| terms.get(&hash))
-                .map(Postings::count)
-                .sum();
-        };
-        let mut count = 0;
-        self.each_slot(hash, |slot| count += usize::from(bit(counted, slot)));
-        count
+    fn slots_with(&self, hash: u64) -> usize {
+        let lists = [&self.terms, &self.passage_terms].map(|terms| terms.get(&hash));
+        lists.into_iter().flatten().map(Postings::count).sum()
     }
 
     fn each_slot(&self, hash: u64, mut found: impl FnMut(u32)) {
@@ -195,31 +218,32 @@ impl Lexicon {
 
     /// Sums the terms' gains in one window of passages at a time, which stays in the cache, and visits only those that match.
     fn add_best_passages(&self, terms: &[(f32, &Postings)], norm: impl Fn(u16) -> f32, scores: &mut [f32]) {
-        let mut cursors: Vec<_> = terms
-            .iter()
-            .map(|(gain, postings)| (*gain, postings.iter().peekable()))
-            .collect();
-        let (mut sums, mut matches) = ([0.0_f32; WINDOW], [0_u64; WINDOW / 64]);
-        let (mut slot, mut best) = (0, 0.0_f32);
+        if terms.is_empty() {
+            return;
+        }
+        let mut cursors = Vec::from_iter(terms.iter().map(|(gain, postings)| (*gain, postings.iter())));
+        let mut sums = [0.0_f32; WINDOW];
+        // The last slot that had a match, its score without passages, and its best passage so far.
+        let (mut last, mut own, mut best) = (u32::MAX, 0.0_f32, 0.0_f32);
         for (first, passages) in (0..).step_by(WINDOW).zip(self.passages.chunks(WINDOW)) {
+            let mut matches = [0_u64; WINDOW / 64];
             for (gain, cursor) in &mut cursors {
-                while let Some((number, count)) = cursor.next_if(|(number, _)| (*number as usize) < first + WINDOW) {
-                    let at = number as usize % WINDOW;
+                cursor.visit_below(first + passages.len(), |number, count| {
+                    let at = number % WINDOW;
                     sums[at] += *gain * count / (count + norm(passages[at].length));
                     matches[at / 64] |= 1 << (at % 64);
-                }
+                });
             }
-            for at in each_bit(&matches).map(|at| at as usize) {
-                if passages[at].slot as usize != slot {
-                    scores[slot] += std::mem::take(&mut best);
-                    slot = passages[at].slot as usize;
-                }
-                best = best.max(std::mem::take(&mut sums[at]));
-            }
-            matches.fill(0);
-        }
-        if let Some(score) = scores.get_mut(slot) {
-            *score += best;
+            each_bit(&matches).for_each(|at| {
+                let slot = passages[at as usize].slot;
+                let sum = std::mem::take(&mut sums[at as usize]);
+                let score = &mut scores[slot as usize];
+                // Whether the next match is in the same text cannot be predicted. The bits of positive floats have their order.
+                own = f32::from_bits(select_unpredictable(slot == last, own.to_bits(), score.to_bits()));
+                best = f32::from_bits(select_unpredictable(slot == last, best.to_bits(), 0).max(sum.to_bits()));
+                *score = own + best;
+                last = slot;
+            });
         }
     }
 
@@ -244,7 +268,7 @@ impl Lexicon {
             hasher: self.hasher,
         };
         for hash in self.passage_terms.keys() {
-            let mut repeats = kept.slots_with(*hash, None);
+            let mut repeats = kept.slots_with(*hash);
             kept.each_slot(*hash, |_| repeats -= 1);
             if let Some(postings) = kept.passage_terms.get_mut(hash) {
                 postings.discount(repeats);

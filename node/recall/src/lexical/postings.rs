@@ -1,6 +1,8 @@
 //! The slots of one term: distances to the slot before, seven bits a byte, with a count byte only where a term repeats.
 //! Two bytes a posting on ordinary text.
 
+use std::hint::select_unpredictable;
+
 /// Slots with counts, ascending.
 #[derive(Default)]
 pub(super) struct Postings {
@@ -65,24 +67,71 @@ impl Postings {
         self.bytes.shrink_to_fit();
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = (u32, f32)> + '_ {
-        let mut bytes = self.bytes.iter();
-        let mut next = 0_u32;
-        std::iter::from_fn(move || {
-            let first = *bytes.next()?;
-            let mut value = u64::from(first & 0x7f);
-            let mut last = first;
-            let mut shift = 7;
-            while last & 0x80 != 0 {
-                last = *bytes.next()?;
-                value |= u64::from(last & 0x7f) << shift;
-                shift += 7;
+    pub(super) fn iter(&self) -> Cursor<'_> {
+        Cursor {
+            bytes: &self.bytes,
+            next: 0,
+        }
+    }
+}
+
+/// The postings that are still to be read: each slot with its count.
+#[derive(Clone, Copy)]
+pub(super) struct Cursor<'a> {
+    bytes: &'a [u8],
+    next: u32,
+}
+
+impl Cursor<'_> {
+    /// Visits the postings below `end`, and stops before the next one.
+    #[inline]
+    pub(super) fn visit_below(&mut self, end: usize, mut visit: impl FnMut(usize, f32)) {
+        let mut read = *self;
+        let mut ahead = read;
+        while let Some((slot, count)) = ahead.next()
+            && (slot as usize) < end
+        {
+            visit(slot as usize, count);
+            read = ahead;
+        }
+        *self = read;
+    }
+}
+
+impl Iterator for Cursor<'_> {
+    type Item = (u32, f32);
+
+    #[inline]
+    fn next(&mut self) -> Option<(u32, f32)> {
+        let (value, count, length) = match self.bytes.first_chunk::<4>().map(|four| u32::from_le_bytes(*four)) {
+            // A posting's length cannot be predicted, so the usual ones, with a value of up to two bytes, are read without a branch.
+            Some(word) if word & 0x8080 != 0x8080 => {
+                let has_second = word >> 7 & 1;
+                let has_count = word & 1;
+                let value = (word & 0x7f) + (word >> 1 & 0x3f80) * has_second;
+                let count = select_unpredictable(has_count == 1, word >> (8 + 8 * has_second) & 0xff, 1);
+                (u64::from(value), count as u8, (1 + has_second + has_count) as usize)
             }
-            let count = if value & 1 == 1 { f32::from(*bytes.next()?) } else { 1.0 };
-            let slot = next + (value >> 1) as u32;
-            next = slot + 1;
-            Some((slot, count))
-        })
+            _ => read_any(self.bytes)?,
+        };
+        self.bytes = &self.bytes[length..];
+        let slot = self.next + (value >> 1) as u32;
+        self.next = slot + 1;
+        Some((slot, f32::from(count)))
+    }
+}
+
+/// The value, the count and the length of the first posting.
+#[cold]
+fn read_any(bytes: &[u8]) -> Option<(u64, u8, usize)> {
+    let length = bytes.iter().position(|byte| byte & 0x80 == 0)? + 1;
+    let value = bytes[..length]
+        .iter()
+        .rfold(0, |value, byte| value << 7 | u64::from(byte & 0x7f));
+    if value & 1 == 1 {
+        Some((value, *bytes.get(length)?, length + 1))
+    } else {
+        Some((value, 1, length))
     }
 }
 

@@ -1,6 +1,9 @@
-//! Tells which entries cannot be in a JSON response of a given size, so that they need not be prepared.
+//! Tells which entries cannot be in a response of a given size, so that they need not be prepared.
 //!
 //! Every size here is a lower bound of what the gateway writes. One that was too high would move a hit to the next page.
+
+use waggle_domain::base::kind::Role;
+use waggle_domain::state::curation::is_extracted;
 
 use super::result::{Body, Entry, TurnHit};
 
@@ -34,6 +37,25 @@ pub(super) fn least_bytes(entry: &Entry) -> usize {
         }
     };
     RANK_BYTES + own
+}
+
+/// The same for an agent's lines, before the turns are cut to excerpts of `excerpt_bytes`.
+pub(super) fn least_line_bytes(entry: &Entry, excerpt_bytes: Option<usize>) -> usize {
+    /// A handle, a date and a line break.
+    const LINE_BYTES: usize = 22;
+    let line = |hit: &TurnHit, percent: usize| {
+        let excerpt = excerpt_bytes.map_or(usize::MAX, |bytes| bytes * percent / 100);
+        LINE_BYTES + hit.turn.text.trim().len().min(excerpt)
+    };
+    match &entry.body {
+        // It may only lend its handle to the line of its turn.
+        Body::Memory(hit) if is_extracted(&hit.memory) => 0,
+        Body::Memory(hit) => LINE_BYTES + hit.memory.content.trim().len().min(WHOLE_CONTENT_BYTES_MAX * 4 / 5),
+        // These are a little below the smallest shares that the excerpts get.
+        Body::Turn(hit, None) => line(hit, 35),
+        Body::Turn(hit, Some(other)) if other.turn.role == Role::Assistant => line(hit, 35) + line(other, 30),
+        Body::Turn(hit, Some(other)) => line(hit, 35) + line(other, 15),
+    }
 }
 
 fn of_turn(hit: &TurnHit) -> usize {

@@ -6,7 +6,7 @@ use waggle_domain::base::id::Item;
 use waggle_domain::base::time::Millis;
 use waggle_language::text::cues::{names_subject, subject_terms};
 
-use super::request::Context;
+use super::request::{Context, Request};
 use crate::index::{External, Filter, Focus, Hit, IndexAnswer, IndexQuery, Preferences, QueryVector};
 use crate::rank::Tuning;
 
@@ -46,7 +46,7 @@ pub(super) fn search<'a>(cx: &Context<'a>) -> Found<'a> {
     if cx.filter.period.is_none() {
         return ask(&request.query, &cx.filter);
     }
-    let rest = without_time_words(cx);
+    let rest = without_time_words(request);
     let subject = subject_terms(&rest);
     let within = ask(if subject.is_empty() { "" } else { &request.query }, &cx.filter);
     if subject.is_empty() && !within.answer.hits.is_empty() {
@@ -115,10 +115,10 @@ pub(super) fn add_exact(cx: &Context<'_>, hits: &mut Vec<Hit>) {
 }
 
 /// The query without the words that name its period.
-pub(super) fn without_time_words(cx: &Context<'_>) -> String {
-    let time_words = cx.request.intent.words.iter().flat_map(|words| words.split(' '));
+pub(super) fn without_time_words(request: &Request) -> String {
+    let time_words = request.intent.words.iter().flat_map(|words| words.split(' '));
     let time_words: Vec<String> = time_words.map(bare).collect();
-    let words = cx.request.query.split_whitespace();
+    let words = request.query.split_whitespace();
     let rest: Vec<&str> = words.filter(|word| !time_words.contains(&bare(word))).collect();
     rest.join(" ")
 }
@@ -170,7 +170,7 @@ fn ask_index(cx: &Context<'_>, text: &str, filter: &Filter, (limit, tuning): (us
     };
     let external = External {
         vector_of: &|item| cx.rows.vector(item),
-        candidates: cx.source.candidates,
+        candidates: request.candidates.as_deref(),
     };
     let index = cx.source.index.read();
     let focus = Focus {

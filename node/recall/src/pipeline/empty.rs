@@ -18,8 +18,6 @@ pub struct Empty {
 }
 
 impl Empty {
-    /// The reason while the index loads.
-    pub(crate) const WARMING: &str = "index_warming";
     pub(crate) const ALL_CLOSED: &str = "all_closed";
 }
 
@@ -29,17 +27,6 @@ pub(super) fn explain(cx: &Context<'_>, found: &IndexAnswer) -> Empty {
     let scope = &request.scope;
     if let Some(hint) = unknown_scope(rows, scope) {
         return empty("scope_unknown", hint);
-    }
-    if cx.source.is_partial {
-        return empty(
-            Empty::WARMING,
-            "the recall index is still loading; retry shortly".to_owned(),
-        );
-    }
-    if cx.source.index.read().is_cut() {
-        let hint = "a part of the scope was not searched, because it does not fit into recall.index_bytes_max; \
-                    name a project, or ask the operator to raise that limit";
-        return empty("index_incomplete", hint.to_owned());
     }
     let counts = &found.counts;
     if counts.in_scope == 0 && counts.removed_by_record == 0 {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use waggle_domain::base::id::{Item, TurnId};
+use waggle_domain::graph::episode::Activity;
 use waggle_domain::state::curation::is_extracted;
 
 use super::order::rearrange;
@@ -24,6 +25,13 @@ const NOTE_SHARE: f32 = 0.75;
 pub(super) fn episode(cx: &Context<'_>, item: Item) -> Option<Episode> {
     let Item::Turn(id) = item else { return None };
     Episode::of(&cx.source.index.read(), id)
+}
+
+/// The branch on which the episode of a turn worked; empty if that is not known.
+pub(super) fn branch_of(cx: &Context<'_>, turn: TurnId) -> String {
+    let activity = episode(cx, Item::Turn(turn)).and_then(|episode| cx.turn(episode.activity?));
+    let activity = activity.and_then(|turn| Activity::parse(&turn.text));
+    activity.unwrap_or_default().branch
 }
 
 /// How well the item itself matches, whatever surrounds it.

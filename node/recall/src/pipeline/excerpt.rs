@@ -9,7 +9,7 @@ use waggle_language::passage::PassageFinder;
 use waggle_language::text::cues::asks_about_assistant;
 use waggle_language::text::word_terms;
 
-use super::episodes::episode;
+use super::episodes::{branch_of, episode};
 use super::request::Context;
 use super::result::{Body, Entry, TurnHit};
 use crate::encoder::passages::{passages, sentences};
@@ -21,11 +21,13 @@ const MATCH_SHARE: f32 = 0.6;
 const OUTCOME_SHARE: f32 = 0.5;
 const PROMPT_SHARE: f32 = 0.17;
 
-pub(super) fn cut(cx: &Context<'_>, entries: &mut [Entry], bytes_max: usize) {
-    let wants_replies = asks_about_assistant(&cx.request.query);
-    let mut rank = cx.request.shown.len();
+/// Each entry is cut for the query that ranked it best.
+pub(super) fn cut(contexts: &[Context<'_>], entries: &mut [Entry], bytes_max: usize) {
+    let want_replies = Vec::from_iter(contexts.iter().map(|cx| asks_about_assistant(&cx.request.query)));
+    let mut rank = contexts[0].request.shown.len();
     let mut bytes = 0;
     for entry in entries {
+        let cx = &contexts[entry.hit.wording];
         match &mut entry.body {
             // The stored vectors belong to the current text.
             Body::Memory(hit) if hit.matches && cx.request.recorded_by().is_none() => {
@@ -34,7 +36,8 @@ pub(super) fn cut(cx: &Context<'_>, entries: &mut [Entry], bytes_max: usize) {
             }
             Body::Memory(_) => {}
             Body::Turn(hit, other) => {
-                cut_exchange(cx, hit, other.as_deref_mut(), rank, wants_replies);
+                cut_exchange(cx, hit, other.as_deref_mut(), rank, want_replies[entry.hit.wording]);
+                hit.branch = branch_of(cx, hit.turn.id);
                 rank += 1;
             }
         }
@@ -89,8 +92,7 @@ pub(super) fn cut_turn(cx: &Context<'_>, hit: &mut TurnHit, bytes_max: usize) {
         }
         None => cx.passages.excerpt(text, bytes_max),
     };
-    hit.turn.text = speaker::part_of(text, &excerpt);
-    hit.truncated = true;
+    hit.cut_to(speaker::part_of(text, &excerpt));
     // The ids of a long turn's memories would take more room than its excerpt.
     let is_quoted = |id: &MemoryId| {
         cx.memory(*id)

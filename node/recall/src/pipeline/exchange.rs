@@ -42,7 +42,7 @@ pub(super) fn other_side(cx: &Context<'_>, turn: &Turn) -> Option<TurnId> {
         (Role::Assistant, None) => (at(turn.turn_index.checked_sub(1)?)?, Role::User),
         (Role::System | Role::Tool, _) => return None,
     };
-    let other = cx.rows.turn_row(id)?;
+    let other = cx.turn_row(id)?;
     // Without a session, the neighbour may be from any conversation.
     let is_together = other.pair == turn.pair || !turn.scope.session_id.is_empty();
     let is_known = cx.filter.known_at.is_none_or(|by| other.recorded_at <= by)
@@ -68,7 +68,7 @@ pub(super) fn is_idle(turn: &Turn) -> bool {
 
 /// Whether a turn contains our own output and matches the query nowhere outside it.
 pub(super) fn is_echo(cx: &Context<'_>, turn: &Turn) -> bool {
-    match mask_own_output(&turn.text) {
+    match mask_own_output(&cx.relevant_text(turn)) {
         Cow::Borrowed(_) => false,
         Cow::Owned(rest) => word_terms(&rest).is_disjoint(&cx.terms),
     }
@@ -79,7 +79,8 @@ pub(super) fn is_echo(cx: &Context<'_>, turn: &Turn) -> bool {
 pub(super) fn says_more(cx: &Context<'_>, turn: &Turn, is_hit: impl Fn(&Memory) -> bool) -> bool {
     let mut memories = memories(cx, turn);
     memories.retain(|memory| is_hit(memory) || memory.state_at(cx.request.at()) != State::Current);
-    let text = mask_own_output(&turn.text);
+    let relevant = cx.relevant_text(turn);
+    let text = mask_own_output(&relevant);
     let extracted: usize = memories.iter().map(|memory| memory.content.len()).sum();
     if matches!(text, Cow::Borrowed(_)) && text.len() > ANALYSED_BYTES_MAX.max(2 * extracted) {
         return true;
@@ -103,10 +104,21 @@ pub(super) fn hit(cx: &Context<'_>, mut turn: Turn, superseded: bool) -> TurnHit
     let lives_on =
         |memory: &Memory| cx.rows.line(memory).continued_in().is_some() && !cx.ended().has_ended(&turn, memory);
     let superseded = (superseded && !parts.iter().any(lives_on)) || matching_part_ended(cx, &turn, parts);
+    let superseded = superseded || super::withdrawn::remove_or_mark(cx, &mut turn);
+    let mut truncated = false;
+    // From here on, nothing needs the offsets of the whole text.
+    if cx.request.excerpt_bytes.is_some()
+        && let Cow::Owned(relevant) = cx.relevant_text(&turn)
+    {
+        turn.text = relevant;
+        truncated = true;
+    }
     TurnHit {
-        superseded: superseded || super::withdrawn::remove_or_mark(cx, &mut turn),
+        superseded,
         memories: named.map(|memory| memory.id).collect(),
-        truncated: false,
+        truncated,
+        uncut: String::new(),
+        branch: String::new(),
         turn,
     }
 }

@@ -47,7 +47,18 @@ pub(super) fn reply(cx: &Context<'_>, hit: &Hit) -> Option<Item> {
     if !cx.source.index.read().may_have_short_reply(hit.item) {
         return None;
     }
-    let turn = cx.rows.turn_row(match hit.item {
+    // In an episode, the index knows the answer and whether it is long.
+    if let Some(episode) = super::episodes::episode(cx, hit.item)
+        && let Item::Turn(id) = hit.item
+    {
+        let index = cx.source.index.read();
+        let own = index.turn(id)?;
+        let answer = episode.answer.and_then(|answer| index.turn(answer));
+        if own.is_by_tool || own.is_prompt && answer.is_none_or(|answer| answer.is_long) {
+            return None;
+        }
+    }
+    let turn = cx.turn_row(match hit.item {
         Item::Turn(id) => id,
         Item::Memory(id) => cx.rows.evidence_of(&cx.memory(id)?, 1).pop()?.1.turn?.turn,
     })?;

@@ -10,6 +10,7 @@ mod episodes;
 mod excerpt;
 mod exchange;
 mod later;
+mod long_turns;
 pub mod narrowing;
 pub mod news;
 mod order;
@@ -30,6 +31,7 @@ mod stretch;
 mod thread;
 mod weak;
 mod withdrawn;
+pub mod wordings;
 
 use std::collections::BTreeMap;
 
@@ -38,15 +40,16 @@ use waggle_domain::base::id::{Item, MemoryId, TurnId};
 use waggle_domain::base::kind::Role;
 use waggle_domain::state::tables::typed::TenantRows;
 
-use crate::index::{Candidates, Filter, Hit, ListedActivity, TenantIndex};
+use crate::index::{Filter, Hit, ListedActivity, TenantIndex};
 use crate::rank::Tuning;
 
 pub use budget::entries_within;
 pub use discussion::is_in_group;
 pub use empty::Empty;
 pub use exchange::was_corrected;
+pub use prompt::continues_work;
 pub use request::{Purpose, Request};
-pub use result::{Body, Entry, MemoryHit, Recall, TurnHit};
+pub use result::{Body, Entry, MemoryHit, Recall, TurnHit, Unread};
 pub use statement::is_statement;
 pub use thread::Thread;
 pub use weak::is_unknown_script;
@@ -66,10 +69,6 @@ pub struct Source<'a> {
     pub rows: TenantRows<'a>,
     /// The tenant's index. It is locked only while it is searched.
     pub index: &'a RwLock<TenantIndex>,
-    /// Whether the index is still loading.
-    pub is_partial: bool,
-    /// What Qdrant proposed, for an index without vectors.
-    pub candidates: Option<&'a Candidates>,
     /// The cross-encoder, if one is to be used.
     pub reranker: Option<Reranker<'a>>,
     /// The constants.
@@ -118,10 +117,11 @@ pub(crate) fn activities(source: Source<'_>, request: &Request) -> Vec<ListedAct
 
 /// Answers a question.
 pub fn recall(source: Source<'_>, request: &Request) -> Recall {
-    search(source, request).recall
+    search(source, std::slice::from_ref(request)).recall
 }
 
 /// All that a search finds.
+#[derive(Default)]
 pub struct Searched {
     pub recall: Recall,
     pub threads: Vec<Thread>,
@@ -129,68 +129,112 @@ pub struct Searched {
     pub similar: BTreeMap<MemoryId, u32>,
 }
 
+/// What one query of a search has found, before any row is read for showing it.
+struct Query<'a> {
+    found: candidates::Found<'a>,
+    is_weak: bool,
+    /// The best memories, which may amend a thread.
+    notes: Vec<MemoryId>,
+    has_hits: bool,
+}
+
 /// Answers a question that somebody has asked. If nothing matches, the result says why.
-pub fn search(source: Source<'_>, request: &Request) -> Searched {
-    let cx = Context::new(source, request);
+///
+/// `queries` come from [`wordings::join`], and there is at least one. Each has its own ranking and order in time, and they share a page.
+pub fn search(source: Source<'_>, queries: &[Request]) -> Searched {
+    let of_joined = source.tuning.for_joined_wordings();
+    let contexts = Context::of_each(source, queries, &of_joined);
 
-    // Candidates and their scores.
-    let mut found = candidates::search(&cx);
-    let is_exact = request.narrowing.as_ref().is_some_and(|narrowing| narrowing.is_exact);
-    let weak = !is_exact && weak::is_weak(&cx, &found.answer);
-    let (mut hits, notes) = take_hits(&cx, &mut found);
-    episodes::rank(&cx, found.query, &mut hits);
-    rerank::apply(&cx, found.query, &mut hits);
+    // Rank.
     let mut similar = BTreeMap::new();
-    if request.folds_repeats && request.narrowing.is_none() && !found.query.is_empty() {
-        similar = repeats::fold(&cx, &mut hits);
+    let mut outdated = Vec::new();
+    let mut asked = Vec::new();
+    let mut rankings = Vec::new();
+    for cx in &contexts {
+        let mut found = candidates::search(cx);
+        let is_weak = !cx.request.is_exact() && weak::is_weak(cx, &found.answer);
+        let (mut hits, notes) = take_hits(cx, &mut found);
+        episodes::rank(cx, found.query, &mut hits);
+        rerank::apply(cx, found.query, &mut hits);
+        if cx.request.folds_repeats && cx.request.narrowing.is_none() && !found.query.is_empty() {
+            similar.extend(repeats::fold(cx, &mut hits));
+        }
+        let own_outdated = order::in_time(cx, &mut hits);
+        if !found.query.is_empty() {
+            sharing::apply(cx, &mut hits, &own_outdated);
+        }
+        outdated.extend(own_outdated);
+        let has_hits = !hits.is_empty();
+        asked.push(Query {
+            found,
+            is_weak,
+            notes,
+            has_hits,
+        });
+        rankings.push(wordings::Ranked { hits, is_weak });
     }
+    let hits = wordings::fuse(rankings);
+    let weak = asked.iter().all(|query| query.is_weak || !query.has_hits) && !hits.is_empty();
+    // The first query with hits speaks for the search.
+    let leading = asked.iter().position(|query| query.has_hits).unwrap_or(0);
+    let cx = &contexts[leading];
+    let request = cx.request;
+    let is_list = asked[leading].found.query.is_empty();
 
-    // Order in time.
-    let outdated = order::in_time(&cx, &mut hits);
-
-    // Select.
-    if !found.query.is_empty() {
-        sharing::apply(&cx, &mut hits, &outdated);
-    }
+    // Select. Somebody may count the lines of a list or of a phrase, so those are read to their end.
     let items = Vec::from_iter(hits.iter().map(|hit| hit.item));
-    let (mut entries, more) = select::page(&cx, hits, &outdated);
+    let line_bytes_max = if is_list || request.is_exact() {
+        usize::MAX
+    } else {
+        request.line_bytes_max
+    };
+    let select::Selected {
+        mut entries,
+        more,
+        unread,
+    } = select::page(&contexts, hits, &outdated, line_bytes_max);
     // Links and later statements lead elsewhere. A hit keeps its mark if one of those has outdated it.
-    entries.retain(|entry| request.covers(entry.hit.item));
+    entries.retain(|entry| queries.iter().any(|query| query.covers(entry.hit.item)));
     let (mut empty, mut closest) = (None, Vec::new());
     if entries.is_empty() && request.shown.is_empty() {
+        let answer = &mut asked[leading].found.answer;
         // What the index let pass had ended by what was known then. A turn whose words are hidden must not be announced as closed.
         let is_readable = |item: &Item| match item {
             Item::Memory(_) => true,
             Item::Turn(id) => cx.turn(*id).is_some(),
         };
-        found.answer.counts.removed_closed += usize::from(items.iter().any(is_readable));
+        answer.counts.removed_closed += usize::from(items.iter().any(is_readable));
         let of_limits = request.narrowing.as_ref().and_then(|narrowing| narrowing.explain());
         let of_scope = empty::unknown_project(cx.rows, &request.scope.project);
         empty = of_limits
             .filter(|_| of_scope.is_none())
-            .or_else(|| Some(empty::explain(&cx, &found.answer)));
-        closest = select::closest(&cx, candidates::closest(&cx, &mut found.answer));
+            .or_else(|| Some(empty::explain(cx, answer)));
+        closest = select::closest(cx, candidates::closest(cx, answer));
     }
 
     // Show what came of it.
     let mut threads = Vec::new();
-    if request.shows_threads() && (!weak || request.thread_of.is_some()) {
-        threads = thread::for_search(&cx, &entries, &notes);
+    let best = thread::best_turn(&entries);
+    let of_best = best.map_or(leading, |entry| entry.hit.wording);
+    if contexts[of_best].request.shows_threads() && (!asked[of_best].is_weak || request.thread_of.is_some()) {
+        threads = thread::for_search(&contexts[of_best], best, &asked[of_best].notes);
     }
     threads.retain(|thread| request.narrowing.is_none() || thread.entry.is_some());
 
     // Excerpt.
-    excerpt::cut(&cx, &mut entries, request.json_bytes_max);
-    excerpt::cut(&cx, &mut closest, usize::MAX);
-    if !weak && !found.query.is_empty() && request.reply_bytes > 0 {
-        threads.extend(discussion::of_best(&cx, &entries));
+    excerpt::cut(&contexts, &mut entries, request.json_bytes_max);
+    excerpt::cut(std::slice::from_ref(cx), &mut closest, usize::MAX);
+    if !weak && !is_list && request.reply_bytes > 0 {
+        threads.extend(discussion::of_best(cx, &entries));
     }
 
+    let found = asked.swap_remove(leading).found;
     let recall = Recall {
         weak: weak && !entries.is_empty(),
         entries,
         closest,
         more,
+        unread,
         empty,
         period_empty: found.period_empty,
         period_only: found.period_only,
@@ -202,6 +246,16 @@ pub fn search(source: Source<'_>, request: &Request) -> Searched {
         threads,
         similar,
     }
+}
+
+/// False for a prompt that gets nothing, whatever its vector is. Most later prompts only continue the work at hand, and then nothing but
+/// a whole conversation on a new subject can help. The words alone find that.
+pub fn may_serve_prompt(source: Source<'_>, request: &Request, purpose: Purpose) -> bool {
+    if !continues_work(request, purpose) {
+        return true;
+    }
+    let cx = Context::with_purpose(source, request, purpose);
+    request.shows_threads() && prompt::clear_match(&cx, false).is_some()
 }
 
 /// Finds what to add to a coding agent's prompt. Nobody has asked for it, so only close matches count, and none is a good answer.
@@ -223,7 +277,8 @@ pub fn for_prompt(source: Source<'_>, request: &Request, purpose: Purpose) -> Se
     // Order in time, and select.
     let outdated = order::in_time(&cx, &mut hits);
     let has_diagnosis = floor.is_some_and(|floor| prompt::keep_close(&cx, floor, &mut hits, &outdated));
-    let (mut entries, more) = select::page(&cx, hits, &outdated);
+    let only = std::slice::from_ref(&cx);
+    let select::Selected { mut entries, more, .. } = select::page(only, hits, &outdated, usize::MAX);
     prompt::keep_useful(&cx, &mut entries);
 
     // Show what came of it.
@@ -231,13 +286,14 @@ pub fn for_prompt(source: Source<'_>, request: &Request, purpose: Purpose) -> Se
     if request.shows_threads() {
         threads = prompt::threads(&cx, is_first, has_diagnosis, &mut entries, &notes);
     }
-    excerpt::cut(&cx, &mut entries, request.json_bytes_max);
+    excerpt::cut(only, &mut entries, request.json_bytes_max);
 
     let recall = Recall {
         weak: weak && !entries.is_empty(),
         entries,
         closest: Vec::new(),
         more,
+        unread: Unread::default(),
         empty: None,
         period_empty: found.period_empty,
         period_only: found.period_only,

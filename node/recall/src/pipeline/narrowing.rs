@@ -31,7 +31,7 @@ pub struct Writer {
 }
 
 /// What a search is limited to.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Narrowing {
     pub(super) items: HashSet<Item>,
     pub(super) writer: Option<Writer>,

@@ -46,6 +46,12 @@ pub struct News {
     pub is_cut: bool,
 }
 
+/// Whether a question has a period and no subject, as "What is new this week?" has. Other wordings must not turn its list into a search.
+pub fn asks_for_period(request: &Request) -> bool {
+    let is_asked = !request.query.trim().is_empty() && request.intent.period.is_some();
+    is_asked && subject_terms(&candidates::without_time_words(request)).is_empty()
+}
+
 /// `None` if the search has answered the question, or nothing happened in its period.
 pub fn instead_of(source: Source<'_>, request: &Request, found: &Recall) -> Option<News> {
     let is_filtered = request.leaves_out_turns() || request.strict_scope;
@@ -57,7 +63,7 @@ pub fn instead_of(source: Source<'_>, request: &Request, found: &Recall) -> Opti
         return None;
     }
     let cx = Context::new(source, request);
-    let question = candidates::without_time_words(&cx);
+    let question = candidates::without_time_words(request);
     let subject = subject_terms(&question);
     let is_unanswered = found.weak || found.period_only || found.entries.is_empty();
     let asks_what_went_on = word_terms(&question).len() > subject.len();
@@ -309,17 +315,25 @@ impl List<'_, '_> {
         entries.append(&mut notes);
 
         let turns = self.newest(Items::Turns, cx.request.limit + 1).into_iter();
-        let (mut said, has_more_turns) = select::page(cx, turns.map(|item| Hit::implied(item, 1.0)).collect(), &[]);
+        let only = std::slice::from_ref(cx);
+        let page = select::page(
+            only,
+            turns.map(|item| Hit::implied(item, 1.0)).collect(),
+            &[],
+            usize::MAX,
+        );
+        let mut said = page.entries;
         said.retain(|entry| !answers_outdated(cx, entry));
         entries.append(&mut said);
-        excerpt::cut(cx, &mut entries, usize::MAX);
+        excerpt::cut(only, &mut entries, usize::MAX);
         if entries.is_empty() {
             return None;
         }
         let recall = Recall {
             entries,
             closest: Vec::new(),
-            more: has_more_notes || has_more_turns,
+            more: has_more_notes || page.more,
+            unread: super::Unread::default(),
             weak: false,
             empty: None,
             period_empty: false,

@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 use std::ops::Range;
+use std::sync::Arc;
 
 use waggle_domain::base::id::Item;
 use waggle_language::text::cues::subject_terms;
@@ -9,7 +10,7 @@ use waggle_language::text::is_unspaced;
 
 use super::Source;
 use super::exchange;
-use super::narrowing::Narrowing;
+
 use super::request::{Context, Request};
 use crate::index::Filter;
 
@@ -28,7 +29,7 @@ pub enum Phrases {
 }
 
 /// Limits a search to the items that have one of its quoted phrases, if there are any.
-pub fn narrow(source: Source<'_>, request: &Request, narrowing: &mut Option<Narrowing>) -> Phrases {
+pub fn narrow(source: Source<'_>, request: &mut Request) -> Phrases {
     let phrases = quoted(&request.query);
     if phrases.is_empty() {
         return Phrases::None;
@@ -42,7 +43,7 @@ pub fn narrow(source: Source<'_>, request: &Request, narrowing: &mut Option<Narr
         let index = source.index.read();
         candidates.extend(index.having_all_words(phrase, &any_time(&cx), cx.rows.permissions()));
     }
-    if let Some(earlier) = narrowing {
+    if let Some(earlier) = &request.narrowing {
         candidates.retain(|item| earlier.items.contains(item));
     }
     if candidates.len() > READ_MAX {
@@ -56,7 +57,7 @@ pub fn narrow(source: Source<'_>, request: &Request, narrowing: &mut Option<Narr
     if candidates.is_empty() {
         return Phrases::Missing;
     }
-    let narrowing = narrowing.get_or_insert_default();
+    let narrowing = Arc::make_mut(request.narrowing.get_or_insert_default());
     narrowing.items = candidates;
     narrowing.is_exact = true;
     Phrases::Found
@@ -102,6 +103,10 @@ fn text_of(cx: &Context<'_>, item: Item) -> String {
         Item::Turn(id) => exchange::read(cx, id).map(|turn| turn.text),
     };
     text.unwrap_or_default()
+}
+
+pub(super) fn has_quotation(query: &str) -> bool {
+    query.contains(QUOTATION_MARKS)
 }
 
 /// A mark without a partner, as in `a 27" screen`, quotes nothing.

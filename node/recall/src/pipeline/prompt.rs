@@ -95,16 +95,22 @@ fn shares_subject(cx: &Context<'_>, item: Item) -> bool {
         >= 2
 }
 
+/// Whether no single hit can serve a prompt, because it refers to the conversation so far.
+pub fn continues_work(request: &super::Request, purpose: super::Purpose) -> bool {
+    purpose == super::Purpose::LaterPrompt && !is_question(&request.query) && !request.query.starts_with('/')
+}
+
 /// The closeness that a hit needs. `None` if no hit has it, or the prompt says too little.
 pub(super) fn floor(cx: &Context<'_>, is_first: bool, hits: &[Hit]) -> Option<f32> {
+    if continues_work(cx.request, cx.purpose) {
+        return None;
+    }
     let prompt = &cx.request.query;
     let (subject_min, floor) = match (is_first, is_question(prompt)) {
         (true, true) => (1, FIRST_QUESTION),
         (true, false) => (2, FIRST_ORDER),
         (false, true) => (2, LATER_QUESTION),
-        (false, false) if prompt.starts_with('/') => (3, LATER_COMMAND),
-        // It continues the work at hand, so only a whole conversation on a new subject can help.
-        (false, false) => return None,
+        (false, false) => (3, LATER_COMMAND),
     };
     (hits.iter().any(|hit| closeness(cx, hit) >= floor) && subject_size(prompt) >= subject_min).then_some(floor)
 }
@@ -250,7 +256,7 @@ fn goes_on(cx: &Context<'_>, turn: TurnId) -> bool {
 }
 
 /// The best stretch of the one conversation that clearly matches, if there is one.
-fn clear_match(cx: &Context<'_>, is_first: bool) -> Option<Stretch> {
+pub(super) fn clear_match(cx: &Context<'_>, is_first: bool) -> Option<Stretch> {
     let (prompt, session) = (&cx.request.query, &cx.request.scope.session_id);
     if subject_size(prompt) < CONVERSATION_TERMS_MIN {
         return None;

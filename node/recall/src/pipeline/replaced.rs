@@ -3,6 +3,7 @@
 //! A note that an agent stored has no link to the chat in which its user said the same. After a replacement, that chat would give the
 //! old value as if it were current. The successor is about the same subject and so is among the hits, and its links lead to the note.
 
+use waggle_domain::base::id::Item;
 use waggle_domain::base::kind::Relationship;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::{Memory, State};
@@ -12,9 +13,12 @@ use waggle_language::wording::Wording;
 
 use super::request::Context;
 use super::result::{Body, Entry};
+use crate::index::Hit;
 
 /// The replaced notes that the turns of one page are compared with.
 const REPLACED_MAX: usize = 16;
+/// The memories beyond the page that may be successors.
+const UNREAD_MAX: usize = 32;
 /// The start of a note or a turn that is compared.
 const COMPARED_BYTES_MAX: usize = 2_000;
 
@@ -33,11 +37,12 @@ fn wordings(text: &str) -> Vec<Wording> {
         .collect()
 }
 
-pub(super) fn mark(cx: &Context<'_>, entries: &mut [Entry]) {
+/// `unread` are the hits beyond the page.
+pub(super) fn mark(cx: &Context<'_>, entries: &mut [Entry], unread: &[Hit]) {
     if cx.request.recorded_by().is_some() || !entries.iter().any(|entry| matches!(entry.body, Body::Turn(..))) {
         return;
     }
-    let replaced = replaced_by_hits(cx, entries);
+    let replaced = replaced_by_hits(cx, entries, unread);
     if replaced.is_empty() {
         return;
     }
@@ -64,8 +69,19 @@ fn repeats_any(turn: &Turn, replaced: &[Replaced]) -> bool {
         .any(|old| said.iter().any(|sentence| sentence.repeats(old)))
 }
 
-fn replaced_by_hits(cx: &Context<'_>, entries: &[Entry]) -> Vec<Replaced> {
+fn replaced_by_hits(cx: &Context<'_>, entries: &[Entry], unread: &[Hit]) -> Vec<Replaced> {
     let mut successors: Vec<Memory> = Vec::new();
+    // The index knows which memories have links, so few rows are read for this.
+    for hit in unread
+        .iter()
+        .filter(|hit| cx.source.index.read().may_have_links(hit.item))
+        .take(UNREAD_MAX)
+    {
+        if let Item::Memory(id) = hit.item {
+            successors.extend(cx.memory(id).filter(|memory| memory.link_count > 0));
+        }
+    }
+    successors.reverse();
     for entry in entries.iter().rev() {
         if let Body::Memory(hit) = &entry.body
             && hit.memory.link_count > 0

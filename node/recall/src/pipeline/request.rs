@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
-use crate::index::Condition;
+use crate::index::{Candidates, Condition};
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use waggle_domain::base::id::{Item, MemoryId, TurnId};
+use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::viewer::Viewer;
 use waggle_domain::graph::memory::{Memory, State, Vector};
-use waggle_domain::graph::transcript::{Counters, Turn};
+use waggle_domain::graph::transcript::Counters;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::passage::PassageFinder;
 use waggle_language::text::query_terms;
@@ -21,8 +21,8 @@ use waggle_language::time_words::{TimeIntent, TimeOrder, interpret};
 
 use super::Source;
 use super::narrowing::Narrowing;
-use super::row_cache::RowCache;
-use super::stretch::Terms;
+use super::row_cache::{RowCache, RowCaches};
+
 use crate::graph::{Projects, Wanted};
 use crate::index::{Filter, Items, StateFilter, TagFilter};
 use crate::rank::Tuning;
@@ -45,6 +45,10 @@ pub struct Request {
     pub query: String,
     /// The query's embedding.
     pub vector: Option<Vector>,
+    /// Whether the words and the vector are those of several wordings.
+    pub is_joined: bool,
+    /// What Qdrant proposed for the vector, for an index without vectors.
+    pub candidates: Option<Arc<Candidates>>,
     /// What the query says about time.
     pub intent: TimeIntent,
     /// The caller's present.
@@ -98,6 +102,8 @@ pub struct Request {
     pub thread_bytes: usize,
     /// The size of a reply in lines, in which hits in a group's conversation come with the turns around them; 0 for none.
     pub reply_bytes: usize,
+    /// No further hit is read once the lines of the page take more than this.
+    pub line_bytes_max: usize,
     /// Set if only a part of the scope is searched.
     pub narrowing: Option<Arc<Narrowing>>,
     /// The speaker of a group whose words the query asks for. The vector is then that of the query without the name.
@@ -123,6 +129,8 @@ impl Request {
         Self {
             query: query.to_owned(),
             vector: None,
+            is_joined: false,
+            candidates: None,
             as_of: intent.as_of,
             intent,
             now,
@@ -150,6 +158,7 @@ impl Request {
             later_first: false,
             thread_bytes: 0,
             reply_bytes: 0,
+            line_bytes_max: usize::MAX,
             narrowing: None,
             speaker: None,
             folds_repeats: false,
@@ -157,6 +166,11 @@ impl Request {
             thread_of: None,
             shown_key: |_| 0,
         }
+    }
+
+    /// Whether only the items with a quoted phrase are searched.
+    pub fn is_exact(&self) -> bool {
+        self.narrowing.as_ref().is_some_and(|narrowing| narrowing.is_exact)
     }
 
     /// The moment for which states are shown.
@@ -240,9 +254,10 @@ pub(super) struct Context<'a> {
     pub(super) passages: PassageFinder,
     /// The embedding model can read the query.
     pub(super) is_readable: bool,
-    pub(super) memories: RowCache<MemoryId, Memory>,
-    pub(super) turns: RowCache<TurnId, Turn>,
-    pub(super) turn_terms: RowCache<TurnId, Rc<Terms>>,
+    /// The queries of one search share them.
+    pub(super) caches: Rc<RowCaches>,
+    /// Where the passage begins that matches the query best, in long turns.
+    pub(super) best_passages: RowCache<TurnId, usize>,
     /// Whether several conversations have had the order that the query gives.
     pub(super) is_usual_order: OnceCell<bool>,
     strict: Wanted,
@@ -252,6 +267,20 @@ pub(super) struct Context<'a> {
 impl<'a> Context<'a> {
     pub(super) fn new(source: Source<'a>, request: &'a Request) -> Self {
         Self::with_purpose(source, request, Purpose::Search)
+    }
+
+    /// One for each query of a search. `of_joined` is the tuning of a query that joins several wordings.
+    pub(super) fn of_each(source: Source<'a>, queries: &'a [Request], of_joined: &'a Tuning) -> Vec<Self> {
+        let caches = Rc::default();
+        let mut all = Vec::new();
+        for query in queries {
+            let tuning = if query.is_joined { of_joined } else { source.tuning };
+            all.push(Self {
+                caches: Rc::clone(&caches),
+                ..Self::new(Source { tuning, ..source }, query)
+            });
+        }
+        all
     }
 
     pub(super) fn with_purpose(source: Source<'a>, request: &'a Request, purpose: Purpose) -> Self {
@@ -285,9 +314,8 @@ impl<'a> Context<'a> {
             terms: terms.filter(|term| term.form.is_word()).map(|term| term.text).collect(),
             passages: PassageFinder::new(&request.query),
             is_readable: purpose == Purpose::Search || super::prompt::is_readable(request),
-            memories: RowCache::default(),
-            turns: RowCache::default(),
-            turn_terms: RowCache::default(),
+            caches: Rc::default(),
+            best_passages: RowCache::default(),
             is_usual_order: OnceCell::new(),
             tags: TagFilter::new(&request.tags, request.condition.clone()),
             strict: Wanted::new(if request.strict_scope { scope } else { &nowhere }),

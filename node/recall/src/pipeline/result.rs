@@ -9,7 +9,7 @@ use super::Empty;
 use crate::index::{Hit, IndexAnswer};
 
 /// One page of results.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Recall {
     /// Best first.
     pub entries: Vec<Entry>,
@@ -17,6 +17,8 @@ pub struct Recall {
     pub closest: Vec<Entry>,
     /// Whether further hits exist.
     pub more: bool,
+    /// The hits that were not read, because the reply has no room for their lines.
+    pub unread: Unread,
     /// Even the best entries are probably unrelated to the query.
     pub weak: bool,
     /// Why a first page has no entries.
@@ -29,6 +31,13 @@ pub struct Recall {
     pub total_in_scope: u64,
     /// The counts of the search, without its hits.
     pub search: IndexAnswer,
+}
+
+/// Numbers of hits, within the request's limit.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Unread {
+    pub memories: usize,
+    pub turns: usize,
 }
 
 /// A memory or an exchange.
@@ -77,10 +86,24 @@ pub struct TurnHit {
     pub turn: Turn,
     /// Whether it is.
     pub truncated: bool,
+    /// What the excerpt was cut from; empty if the text is whole.
+    pub uncut: String,
+    /// The branch on which its episode worked. It is set only for a hit's own turn, and for the first of a thread.
+    pub branch: String,
     /// What matches in it was extracted into a memory that has ended.
     pub superseded: bool,
     /// Its memories that the result may name.
     pub memories: Vec<MemoryId>,
+}
+
+impl TurnHit {
+    pub(super) fn cut_to(&mut self, excerpt: String) {
+        let text = std::mem::replace(&mut self.turn.text, excerpt);
+        if self.uncut.is_empty() {
+            self.uncut = text;
+        }
+        self.truncated = true;
+    }
 }
 
 impl Entry {

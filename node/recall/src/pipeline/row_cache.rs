@@ -1,6 +1,6 @@
 //! The rows that one recall has read. Several stages look at the same few hits.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
@@ -16,33 +16,46 @@ use super::request::Context;
 use super::stretch::Terms;
 use crate::turns::{self, Ended};
 
-/// Further rows of a type, and longer texts, are read again each time.
-const ROWS_MAX: usize = 256;
-const TEXT_BYTES_MAX: usize = 16 * 1024;
+/// Further rows of a type, and further bytes of text, are read again each time.
+const ROWS_MAX: usize = 512;
+const TEXT_BYTES_MAX: usize = 16 << 20;
 
 pub(super) type RowCache<K, V> = RefCell<BTreeMap<K, V>>;
 
-fn cached<K: Ord, V: Clone>(
-    cache: &RowCache<K, V>,
-    key: K,
-    read: impl FnOnce() -> Option<V>,
-    size: fn(&V) -> usize,
-) -> Option<V> {
-    let mut cache = cache.borrow_mut();
-    if let Some(row) = cache.get(&key) {
-        return Some(row.clone());
+#[derive(Default)]
+pub(super) struct RowCaches {
+    memories: RowCache<MemoryId, Memory>,
+    turns: RowCache<TurnId, Turn>,
+    turn_terms: RowCache<TurnId, Rc<Terms>>,
+    text_bytes: Cell<usize>,
+}
+
+impl RowCaches {
+    fn cached<K: Ord, V: Clone>(
+        &self,
+        cache: &RowCache<K, V>,
+        key: K,
+        read: impl FnOnce() -> Option<V>,
+        size: fn(&V) -> usize,
+    ) -> Option<V> {
+        let mut cache = cache.borrow_mut();
+        if let Some(row) = cache.get(&key) {
+            return Some(row.clone());
+        }
+        let row = read()?;
+        let text_bytes = self.text_bytes.get() + size(&row);
+        if cache.len() < ROWS_MAX && text_bytes <= TEXT_BYTES_MAX {
+            self.text_bytes.set(text_bytes);
+            cache.insert(key, row.clone());
+        }
+        Some(row)
     }
-    let row = read()?;
-    if cache.len() < ROWS_MAX && size(&row) <= TEXT_BYTES_MAX {
-        cache.insert(key, row.clone());
-    }
-    Some(row)
 }
 
 impl Context<'_> {
     pub(super) fn memory(&self, id: MemoryId) -> Option<Memory> {
-        cached(
-            &self.memories,
+        self.caches.cached(
+            &self.caches.memories,
             id,
             || self.rows.memory(id),
             |memory| memory.content.len(),
@@ -74,12 +87,22 @@ impl Context<'_> {
             turn.text.truncate(without_recalled(&turn.text).len());
             Some(turn)
         };
-        cached(&self.turns, id, read, |turn| turn.text.len())
+        self.caches.cached(&self.caches.turns, id, read, |turn| turn.text.len())
+    }
+
+    /// A turn without its text. A stage that has read the whole turn has left it in the cache.
+    pub(super) fn turn_row(&self, id: TurnId) -> Option<Turn> {
+        match self.caches.turns.borrow().get(&id) {
+            Some(turn) if turn.text.len() <= 4_096 => Some(turn.clone()),
+            _ => self.rows.turn_row(id),
+        }
     }
 
     /// The stretches around several hits overlap, and analysing a turn costs as much as reading it.
     pub(super) fn terms_of(&self, turn: &Turn) -> Rc<Terms> {
-        let analyse = || Some(Rc::new(Terms::of(self, &turn.text)));
-        cached(&self.turn_terms, turn.id, analyse, |_| 0).unwrap_or_default()
+        let analyse = || Some(Rc::new(Terms::of(self, &turn.text, turn.id)));
+        self.caches
+            .cached(&self.caches.turn_terms, turn.id, analyse, |_| 0)
+            .unwrap_or_default()
     }
 }

@@ -11,7 +11,7 @@ use waggle_domain::state::curation::is_extracted;
 
 use super::exchange;
 use super::request::Context;
-use super::result::{Body, Entry, MemoryHit};
+use super::result::{Body, Entry, MemoryHit, Unread};
 use super::statement::is_statement;
 use crate::graph::{Walk, conflicts_at, conflicts_known_by};
 use crate::index::{Hit, Items};
@@ -29,13 +29,24 @@ const CLOSEST_MAX: usize = 3;
 /// The lowest score that a result shows.
 const SCORE_MIN: f32 = 0.001;
 
-/// Returns the entries, and whether there are more.
-pub(super) fn page(cx: &Context<'_>, hits: Vec<Hit>, outdated: &[Item]) -> (Vec<Entry>, bool) {
-    let mut page = Page::new(cx, &hits);
-    for hit in hits {
+pub(super) struct Selected {
+    pub(super) entries: Vec<Entry>,
+    /// Whether further hits exist.
+    pub(super) more: bool,
+    pub(super) unread: Unread,
+}
+
+/// Each hit is judged by the context of the query that ranked it best. The page ends when its lines exceed `line_bytes_max`.
+pub(super) fn page(contexts: &[Context<'_>], hits: Vec<Hit>, outdated: &[Item], line_bytes_max: usize) -> Selected {
+    let mut page = Page::new(contexts, &hits, line_bytes_max);
+    let mut hits = hits.into_iter();
+    while !page.is_full()
+        && let Some(hit) = hits.next()
+    {
         page.take_deferred(if hit.superseded { f32::MIN } else { hit.score });
         page.take(hit);
     }
+    let unread = hits.as_slice();
     page.take_deferred(f32::MIN);
     for entry in std::mem::take(&mut page.demoted) {
         page.push(entry);
@@ -43,6 +54,7 @@ pub(super) fn page(cx: &Context<'_>, hits: Vec<Hit>, outdated: &[Item]) -> (Vec<
     page.follow_links();
     let mut ceiling = f32::MAX;
     for entry in &mut page.entries {
+        let cx = &contexts[entry.hit.wording];
         ceiling = ceiling.min(entry.hit.score.max(SCORE_MIN));
         entry.hit.score = ceiling;
         entry.outside_period = cx.is_outside_period(entry.hit.item);
@@ -50,8 +62,12 @@ pub(super) fn page(cx: &Context<'_>, hits: Vec<Hit>, outdated: &[Item]) -> (Vec<
             || matches!(&entry.body, Body::Turn(hit, _) if exchange::was_corrected(cx.rows, cx.request, &hit.turn))
             || matches!(&entry.body, Body::Turn(_, Some(other)) if outdated.contains(&Item::Turn(other.turn.id)));
     }
-    super::replaced::mark(cx, &mut page.entries);
-    (page.entries, page.more)
+    super::replaced::mark(page.cx, &mut page.entries, unread);
+    Selected {
+        more: page.more || !unread.is_empty(),
+        unread: page.count(unread),
+        entries: page.entries,
+    }
 }
 
 /// The weak hits of a query that matches nothing.
@@ -76,6 +92,8 @@ pub(super) fn closest(cx: &Context<'_>, hits: Vec<Hit>) -> Vec<Entry> {
 
 /// Earlier pages are selected again without being kept, so that every page groups the hits alike.
 struct Page<'a> {
+    contexts: &'a [Context<'a>],
+    /// That of the hit at hand.
     cx: &'a Context<'a>,
     entries: Vec<Entry>,
     more: bool,
@@ -83,6 +101,9 @@ struct Page<'a> {
     memories_left: usize,
     turns_left: usize,
     text_bytes: usize,
+    /// The least that the entries' lines take, and the most that the reply has for them.
+    line_bytes: usize,
+    line_bytes_max: usize,
     /// The memories among the hits.
     found: BTreeSet<MemoryId>,
     /// Memories and turns that are shown, on this page or an earlier one.
@@ -101,14 +122,18 @@ struct Page<'a> {
 }
 
 impl<'a> Page<'a> {
-    fn new(cx: &'a Context<'a>, hits: &[Hit]) -> Self {
+    fn new(contexts: &'a [Context<'a>], hits: &[Hit], line_bytes_max: usize) -> Self {
+        let cx = &contexts[0];
         let (items, limit) = (cx.request.items, cx.request.limit);
         let memories = hits.iter().filter_map(|hit| match hit.item {
             Item::Memory(id) => Some(id),
             Item::Turn(_) => None,
         });
         Self {
+            contexts,
             cx,
+            line_bytes: 0,
+            line_bytes_max,
             entries: Vec::new(),
             more: false,
             memories_left: if items == Items::Turns { 0 } else { limit },
@@ -125,7 +150,26 @@ impl<'a> Page<'a> {
         }
     }
 
+    const fn is_full(&self) -> bool {
+        self.line_bytes > self.line_bytes_max
+    }
+
+    /// Those of the hits that further pages have room for.
+    fn count(&self, hits: &[Hit]) -> Unread {
+        let mut unread = Unread::default();
+        for hit in hits.iter().filter(|hit| !self.placed.contains(&hit.item)) {
+            // In lines, a turn stands for the memories that were extracted from it.
+            if matches!(hit.item, Item::Memory(_)) && hit.turns.is_empty() {
+                unread.memories = self.memories_left.min(unread.memories + 1);
+            } else {
+                unread.turns = self.turns_left.min(unread.turns + 1);
+            }
+        }
+        unread
+    }
+
     fn take(&mut self, hit: Hit) {
+        self.cx = &self.contexts[hit.wording];
         let is_of_episode = |turn: &TurnId| super::episodes::episode(self.cx, Item::Turn(*turn)).is_some();
         let is_for_prompt = self.cx.is_for_prompt() && hit.turns.first().is_some_and(is_of_episode);
         if (self.cx.request.compact || is_for_prompt) && self.take_sources(&hit) {
@@ -172,7 +216,7 @@ impl<'a> Page<'a> {
         }
         if is_statement(&memory)
             && (is_new || !is_shown)
-            && self.has_room_for(hit.item)
+            && self.is_within_limits(hit.item)
             && !self.placed.contains(&hit.item)
         {
             self.place_memory(id, hit.clone());
@@ -231,6 +275,10 @@ impl<'a> Page<'a> {
     }
 
     fn has_room_for(&self, item: Item) -> bool {
+        !self.is_full() && self.is_within_limits(item)
+    }
+
+    fn is_within_limits(&self, item: Item) -> bool {
         let left = match item {
             Item::Memory(_) => self.memories_left,
             Item::Turn(_) => self.turns_left,
@@ -246,6 +294,7 @@ impl<'a> Page<'a> {
             self.more = true;
             return;
         }
+        self.cx = &self.contexts[hit.wording];
         match hit.item {
             Item::Memory(id) => self.place_memory(id, hit),
             Item::Turn(id) => self.place_turn(id, hit),
@@ -288,7 +337,11 @@ impl<'a> Page<'a> {
                 let is_newer = link.relationship == Relationship::Updates && link.target == id;
                 let body = Body::Memory(memory_hit(cx, other, false));
                 let side = if is_newer { &mut newer } else { &mut others };
-                side.push(Entry::new(Hit::implied(item, hit.score), body));
+                let implied = Hit {
+                    wording: hit.wording,
+                    ..Hit::implied(item, hit.score)
+                };
+                side.push(Entry::new(implied, body));
             }
         }
         let own = Entry::new(hit, Body::Memory(own));
@@ -349,15 +402,19 @@ impl<'a> Page<'a> {
                 self.text_bytes += hit.turn.text.len() + other.as_ref().map_or(0, |other| other.turn.text.len());
             }
         }
+        if self.cx.request.covers(entry.hit.item) {
+            self.line_bytes += super::budget::least_line_bytes(&entry, self.cx.request.excerpt_bytes);
+        }
         self.entries.push(entry);
     }
 
     /// What matched neither word nor meaning never ranks above what did.
     fn follow_links(&mut self) {
-        let (cx, request) = (self.cx, self.cx.request);
+        let cx = &self.contexts[0];
+        let request = cx.request;
         let depth_max = request.depth.max(request.expand_depth);
         let mut room = self.memories_left + request.expand_depth as usize * request.limit;
-        if depth_max == 0 || room == 0 {
+        if depth_max == 0 || room == 0 || self.is_full() {
             return;
         }
         let walk = Walk {

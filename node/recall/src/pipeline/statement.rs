@@ -80,7 +80,8 @@ impl Statement {
             return None;
         }
         let speaker = speaker::of(memory.as_ref().map_or(said, |memory| &memory.content)).map(str::to_owned);
-        let said = cx.passages.excerpt(said, PASSAGE_BYTES);
+        let relevant = source.as_ref().map(|turn| cx.relevant_text(turn)).unwrap_or_default();
+        let said = cx.passages.excerpt(&relevant, PASSAGE_BYTES);
         let origin = source.as_ref().map_or(hit.item, |turn| Item::Turn(turn.id));
         let (at, text, asserts) = match &memory {
             Some(memory) if said.contains(speaker::split(&memory.content).1) => (cx.time_of(memory), said, true),

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use waggle_domain::base::id::TurnId;
+use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::graph::transcript::Turn;
 use waggle_language::text::word_terms;
 
@@ -28,14 +28,16 @@ const TURN_TERMS: f32 = 40.0;
 pub(super) struct Terms(BTreeMap<String, (f32, u32)>);
 
 impl Terms {
-    pub(super) fn of(cx: &Context<'_>, text: &str) -> Self {
+    /// Weighed in the project of the turn `beside`.
+    pub(super) fn of(cx: &Context<'_>, text: &str, beside: TurnId) -> Self {
         let terms = word_terms(&text[..text.floor_char_boundary(ANALYSED_BYTES_MAX)]);
-        let index = cx.source.index.read();
-        let weighed = terms.into_iter().filter_map(|term| {
-            let (weight, is_elsewhere) = index.rarity(&term);
-            is_elsewhere.then_some((term, (weight, 1)))
-        });
-        Self(weighed.collect())
+        let rarities = cx.source.index.read().rarities_beside(Item::Turn(beside), &terms);
+        let weighed = terms.into_iter().zip(rarities);
+        Self(
+            weighed
+                .filter_map(|(term, (weight, is_elsewhere))| is_elsewhere.then_some((term, (weight, 1))))
+                .collect(),
+        )
     }
 
     fn add(&mut self, other: &Self) {

@@ -15,7 +15,7 @@ use waggle_language::passage::PassageFinder;
 use super::request::Context;
 use super::result::{Body, Entry, TurnHit};
 use super::stretch::{Exchange, Stretch, Terms};
-use super::{excerpt, exchange, order};
+use super::{episodes, excerpt, exchange, order};
 use crate::index::{Filter, Items};
 
 /// The size for which the following ones are meant. They grow with a larger one.
@@ -114,6 +114,9 @@ impl Outcome {
             notes: Vec::new(),
         };
         let mut threads: Vec<Thread> = parts.chunk_by(|a, b| a.stretch == b.stretch).map(thread).collect();
+        for first in threads.iter_mut().filter_map(|thread| thread.turns.first_mut()) {
+            first.branch = episodes::branch_of(cx, first.turn.id);
+        }
         if let Some(last) = threads.last_mut() {
             last.notes = notes;
         }
@@ -121,9 +124,15 @@ impl Outcome {
     }
 }
 
-/// The threads for a search: that of the wanted turn, or of the best hit among the turns.
-pub(super) fn for_search(cx: &Context<'_>, entries: &[Entry], hits: &[MemoryId]) -> Vec<Thread> {
-    let best = entries.iter().take(NOTES_MAX + 1).find_map(|entry| match &entry.body {
+/// The best hit among the turns, unless several notes precede it.
+pub(super) fn best_turn(entries: &[Entry]) -> Option<&Entry> {
+    let mut leading = entries.iter().take(NOTES_MAX + 1);
+    leading.find(|entry| matches!(entry.body, Body::Turn(..)))
+}
+
+/// The threads for a search: that of the wanted turn, or of the [`best_turn`].
+pub(super) fn for_search(cx: &Context<'_>, best: Option<&Entry>, hits: &[MemoryId]) -> Vec<Thread> {
+    let best = best.and_then(|entry| match &entry.body {
         Body::Turn(hit, _) => Some((Some(entry.hit.item), hit.turn.id)),
         Body::Memory(_) => None,
     });
@@ -183,7 +192,7 @@ fn notes(cx: &Context<'_>, stretch: &Stretch, hits: &[MemoryId]) -> Vec<Memory> 
         !is_extracted(memory)
             && is_current(memory)
             && Some(cx.time_of(memory)) > ended_at
-            && Terms::of(cx, &memory.content).cohesion(&stretch.subject) >= NOTE_COHESION
+            && Terms::of(cx, &memory.content, stretch.turn.id).cohesion(&stretch.subject) >= NOTE_COHESION
     });
     let found = revisions.chain(later).filter(|memory| cx.is_in_scope(memory));
     let by_time: BTreeMap<_, Memory> = found.map(|memory| ((cx.time_of(&memory), memory.id), memory)).collect();
@@ -346,13 +355,13 @@ fn shown(cx: &Context<'_>, part: &Part<'_>) -> TurnHit {
     }
     let outside_code = text.split("```").step_by(2).collect::<Vec<_>>().join(" … ");
     let prose = outside_code.split_whitespace().collect::<Vec<_>>().join(" ");
-    hit.turn.text = if hit.turn.role == Role::Assistant || prose.len() <= bytes_max {
+    let excerpt = if hit.turn.role == Role::Assistant || prose.len() <= bytes_max {
         cx.passages.excerpt(&prose, bytes_max)
     } else {
         // A person writes before or after what they paste.
         let tail = &prose[prose.ceil_char_boundary(prose.len() - bytes_max / 3)..];
         PassageFinder::default().excerpt(&prose, bytes_max - tail.len()) + tail
     };
-    hit.truncated = true;
+    hit.cut_to(excerpt);
     hit
 }

@@ -50,7 +50,7 @@ fn shared_words(cx: &Context<'_>, item: Item) -> f32 {
         Item::Memory(id) => cx
             .memory(id)
             .map(|memory| format!("{} {}", memory.content, memory.stored_tags().join(" "))),
-        Item::Turn(id) => cx.turn(id).map(|turn| turn.text),
+        Item::Turn(id) => cx.turn(id).map(|turn| cx.relevant_text(&turn).into_owned()),
     };
     let own = word_terms(&text.unwrap_or_default());
     let mut shared = 0.0;

@@ -20,6 +20,19 @@ macro_rules! tuning {
     };
 }
 
+impl Tuning {
+    /// For a query that joins several wordings. No text has the words of all, so the share that a text has counts twice.
+    #[must_use]
+    pub fn for_joined_wordings(&self) -> Self {
+        Self {
+            lexical_weight: 2.0 * self.lexical_weight,
+            conversation_words_weight: 2.0 * self.conversation_words_weight,
+            question_weight: 2.0 * self.question_weight,
+            ..self.clone()
+        }
+    }
+}
+
 tuning! {
     // Candidates
 

@@ -21,7 +21,7 @@ pub use crate::vectors::stored::Fallback;
 use segment::{Segment, id_of, item_of};
 
 /// A segment is built in RAM, and an erasure rewrites it whole.
-const SEGMENT_BYTES_MAX: usize = 64 << 20;
+const SEGMENT_BYTES_MAX: usize = 16 << 20;
 /// Documents that are read at once. A turn may have 1 MiB.
 const PAGE: usize = 128;
 
@@ -51,7 +51,7 @@ impl Layout {
             model: model.to_owned(),
             dimensions,
             languages: languages.to_vec(),
-            segment_slots: 65_536,
+            segment_slots: 16_384,
             tail_items: 1_024,
         }
     }

@@ -5,14 +5,15 @@
 //! signed; 128 x (sum of the query) is taken off once at the end.
 
 #![cfg_attr(
-    target_arch = "x86_64",
+    any(target_arch = "x86_64", target_arch = "aarch64"),
     expect(
         unsafe_code,
         reason = "calls of functions for instructions that were detected, and loads of whole lines"
     )
 )]
 
-use super::signs::QueryWord;
+use super::sign_scan::Tables;
+use super::signs::tables_of;
 
 /// Bytes of a line: one cache line, one wide register.
 pub(super) const LINE: usize = 64;
@@ -63,19 +64,29 @@ pub(super) enum Path {
     Avx2,
     #[cfg(target_arch = "x86_64")]
     Vnni,
+    #[cfg(target_arch = "aarch64")]
+    Neon,
+}
+
+/// Those that this processor has, the best last.
+pub(super) fn paths() -> impl DoubleEndedIterator<Item = Path> {
+    let all = [
+        (Path::Portable, true),
+        #[cfg(target_arch = "x86_64")]
+        (Path::Avx2, is_x86_feature_detected!("avx2")),
+        #[cfg(target_arch = "x86_64")]
+        (
+            Path::Vnni,
+            is_x86_feature_detected!("avx512f") && is_x86_feature_detected!("avx512vnni"),
+        ),
+        #[cfg(target_arch = "aarch64")]
+        (Path::Neon, true),
+    ];
+    all.into_iter().filter_map(|(path, is_there)| is_there.then_some(path))
 }
 
 pub(super) fn best_path() -> Path {
-    #[cfg(target_arch = "x86_64")]
-    {
-        if is_x86_feature_detected!("avx512f") && is_x86_feature_detected!("avx512vnni") {
-            return Path::Vnni;
-        }
-        if is_x86_feature_detected!("avx2") {
-            return Path::Avx2;
-        }
-    }
-    Path::Portable
+    paths().next_back().unwrap_or(Path::Portable)
 }
 
 /// A query in the layout of the rows.
@@ -85,7 +96,7 @@ pub(crate) struct Query {
     /// What the shift of the rows adds to every sum.
     excess: i32,
     path: Path,
-    pub(super) signs: Vec<QueryWord>,
+    pub(super) signs: Vec<Tables>,
 }
 
 impl Query {
@@ -106,7 +117,7 @@ impl Query {
             scale,
             excess,
             path: best_path(),
-            signs: QueryWord::all_of(components, lines),
+            signs: tables_of(components, lines),
         }
     }
 
@@ -116,13 +127,17 @@ impl Query {
 
     /// The cosine with a row as a file has it.
     pub(crate) fn cosine_of(&self, components: &[u8], scale: f32) -> f32 {
-        let mut sum = 0_i32;
-        for (line, bytes) in self.lines.iter().zip(components.chunks(LINE)) {
-            for (own, byte) in line.0.iter().zip(bytes) {
-                sum = sum.wrapping_add(i32::from(i16::from(*own).wrapping_mul(i16::from(*byte as i8))));
+        /// Those of every supported model.
+        const LINES: usize = 6;
+        let mut sum = 0;
+        for (query, bytes) in self.lines.chunks(LINES).zip(components.chunks(LINES * LINE)) {
+            let mut row = [Line::ZERO; LINES];
+            for (line, bytes) in row.iter_mut().zip(bytes.chunks(LINE)) {
+                *line = Line::of_bytes(bytes);
             }
+            sum += shifted_dot(self.path, &row, query);
         }
-        sum as f32 * (scale * self.scale)
+        (sum - self.excess) as f32 * (scale * self.scale)
     }
 
     /// Appends the sum of each of `rows` of a block to `dots`.
@@ -136,17 +151,46 @@ impl Query {
 
     #[inline]
     pub(super) fn dot(&self, row: &[Line]) -> i32 {
-        let sum = match self.path {
-            Path::Portable => portable(row, &self.lines),
-            #[cfg(target_arch = "x86_64")]
-            // SAFETY: the path is chosen only where the processor has AVX2.
-            Path::Avx2 => unsafe { x86::avx2(row, &self.lines) },
-            #[cfg(target_arch = "x86_64")]
-            // SAFETY: the path is chosen only where the processor has AVX-512 F and VNNI.
-            Path::Vnni => unsafe { x86::vnni(row, &self.lines) },
-        };
-        sum - self.excess
+        shifted_dot(self.path, row, &self.lines) - self.excess
     }
+}
+
+#[inline]
+fn shifted_dot(path: Path, row: &[Line], query: &[Signed]) -> i32 {
+    match path {
+        Path::Portable => portable(row, query),
+        #[cfg(target_arch = "x86_64")]
+        // SAFETY: the path is chosen only where the processor has AVX2.
+        Path::Avx2 => unsafe { x86::avx2(row, query) },
+        #[cfg(target_arch = "x86_64")]
+        // SAFETY: the path is chosen only where the processor has AVX-512 F and VNNI.
+        Path::Vnni => unsafe { x86::vnni(row, query) },
+        #[cfg(target_arch = "aarch64")]
+        // SAFETY: every such processor has NEON.
+        Path::Neon => unsafe { neon(row, query) },
+    }
+}
+
+#[cfg(target_arch = "aarch64")]
+#[target_feature(enable = "neon")]
+fn neon(row: &[Line], query: &[Signed]) -> i32 {
+    use std::arch::aarch64::*;
+
+    let mut sums = [vdupq_n_s32(0); 2];
+    for (a, b) in row.iter().zip(query) {
+        for at in (0..LINE).step_by(16) {
+            // SAFETY: both lines have 64 bytes.
+            let (a, b) = unsafe { (vld1q_u8(a.0.as_ptr().add(at)), vld1q_s8(b.0.as_ptr().add(at))) };
+            // 255 times 128 still fits into 16 bits.
+            let low = vmulq_s16(
+                vreinterpretq_s16_u16(vmovl_u8(vget_low_u8(a))),
+                vmovl_s8(vget_low_s8(b)),
+            );
+            let high = vmulq_s16(vreinterpretq_s16_u16(vmovl_high_u8(a)), vmovl_high_s8(b));
+            sums = [vpadalq_s16(sums[0], low), vpadalq_s16(sums[1], high)];
+        }
+    }
+    vaddvq_s32(vaddq_s32(sums[0], sums[1]))
 }
 
 fn portable(row: &[Line], query: &[Signed]) -> i32 {
@@ -214,16 +258,6 @@ mod tests {
 
     #[test]
     fn all_paths_give_equal_sums() {
-        let mut paths = vec![Path::Portable];
-        #[cfg(target_arch = "x86_64")]
-        {
-            if is_x86_feature_detected!("avx2") {
-                paths.push(Path::Avx2);
-            }
-            if is_x86_feature_detected!("avx512f") && is_x86_feature_detected!("avx512vnni") {
-                paths.push(Path::Vnni);
-            }
-        }
         for lines in [1, 2, 6, 24] {
             let mut state = 1_u32;
             let mut random = |extreme: bool| -> Vec<i8> {
@@ -242,9 +276,11 @@ mod tests {
                 let (row, query) = (random(extreme), random(extreme));
                 let block: Vec<Line> = row.chunks(LINE).map(Line::of).collect();
                 let exact: i32 = row.iter().zip(&query).map(|(a, b)| i32::from(*a) * i32::from(*b)).sum();
-                for path in &paths {
+                for path in paths() {
                     let mut query = Query::new(&query, 1.0, lines);
-                    query.path = *path;
+                    query.path = path;
+                    let as_in_a_file = Vec::from_iter(row.iter().map(|value| value.cast_unsigned()));
+                    assert_eq!(query.cosine_of(&as_in_a_file, 1.0).to_bits(), (exact as f32).to_bits());
                     let mut dots = Vec::new();
                     query.dots(&block, &[0], &mut dots);
                     assert_eq!(dots, [exact], "{path:?}, {lines} lines, extreme {extreme}");

@@ -2,12 +2,14 @@
 //! Neither depends on the order of rows, so one query has one answer on every replica.
 
 mod dot;
+mod shortlist;
+mod sign_scan;
 mod signs;
 pub(crate) mod stored;
 
 pub(crate) use dot::Query;
 use dot::{LINE, Line};
-pub(crate) use signs::Shortlist;
+pub(crate) use shortlist::Shortlist;
 use signs::Signs;
 
 /// Rows of a block. A block is what the kernel is called for: small enough for the first-level cache's neighbours.
@@ -234,14 +236,12 @@ impl Vectors {
         self.signs.offer(&query.signs, segment, near, is_wanted);
     }
 
-    /// The owners of rows that are about to be compared.
-    pub(crate) fn slots_of(&self, rows: Vec<u32>) -> Vec<u32> {
-        self.prefetch(&rows);
+    pub(crate) fn owners_of(&self, rows: Vec<u32>) -> Vec<u32> {
         rows.into_iter().map(|row| self.owners[row as usize]).collect()
     }
 
     /// Reads scattered rows into the cache. In a loop this short, their cache misses overlap.
-    fn prefetch(&self, rows: &[u32]) {
+    pub(crate) fn prefetch(&self, rows: &[u32]) {
         let mut bits = 0;
         for row in rows.iter().map(|row| *row as usize) {
             bits |= self.scales[row].to_bits();

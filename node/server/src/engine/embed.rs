@@ -339,22 +339,37 @@ impl Embedder {
     /// The vector of a query; None without a model, for a text it has nothing to say about, or when the encoder cannot
     /// take more: words carry the answer then.
     pub(crate) async fn for_query(&self, scope: CacheScope<'_>, text: String) -> Option<Vector> {
+        self.for_queries(scope, vec![text]).await.pop()?
+    }
+
+    /// The same for each text, in one job of the encoder. A blank text has none.
+    pub(crate) async fn for_queries(&self, scope: CacheScope<'_>, texts: Vec<String>) -> Vec<Option<Vector>> {
         let _timer = timings::time(Phase::Embed);
-        let text = prefixed(&self.query_prefix, &text);
-        if let Some(endpoint) = &self.endpoint {
-            return self.vector(Box::pin(endpoint.embed_query(text)).await);
+        let mut vectors = vec![None; texts.len()];
+        let mut missing = Vec::new();
+        for (at, text) in texts.iter().enumerate().filter(|(_, text)| !text.is_empty()) {
+            let text = prefixed(&self.query_prefix, text);
+            let key = cache_key(scope, &text);
+            match &self.endpoint {
+                None => vectors[at] = self.cache.get(&key),
+                Some(endpoint) => vectors[at] = self.vector(Box::pin(endpoint.embed_query(text.clone())).await),
+            }
+            if vectors[at].is_none() && self.endpoint.is_none() {
+                missing.push((at, key, text));
+            }
         }
-        let key = cache_key(scope, &text);
-        if let Some(vector) = self.cache.get(&key) {
-            return Some(vector);
+        if missing.is_empty() {
+            return vectors;
         }
-        let vector = self.vector(
-            self.encode_here(&flow_of(scope), Priority::Query, vec![text.into()])
-                .await?
-                .pop()?,
-        )?;
-        self.remember(key, &vector);
-        Some(vector)
+        let texts = Vec::from_iter(missing.iter().map(|(.., text)| text.clone().into()));
+        let encoded = self.encode_here(&flow_of(scope), Priority::Query, texts).await;
+        for ((at, key, _), vector) in missing.into_iter().zip(encoded.into_iter().flatten()) {
+            vectors[at] = self.vector(vector);
+            if let Some(vector) = &vectors[at] {
+                self.remember(key, vector);
+            }
+        }
+        vectors
     }
 
     /// Quotes are stored text that the caller may read, so the whole tenant shares their vectors.

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::RwLock;
-use tokio::time::Instant;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -25,12 +24,19 @@ type Index = Arc<RwLock<TenantIndex>>;
 const WARM_POLL: Duration = Duration::from_millis(10);
 /// Changes that a read puts into an index by itself, in some ten milliseconds.
 const WARM_BEHIND_MAX: usize = 256;
-/// Loaded items from which a recall stops waiting for the rest.
-const PARTIAL_ITEMS_MIN: usize = 50_000;
-/// How long a search of many projects waits at least, because most of them may be loaded already.
-const COMBINED_WAIT_MIN: Duration = Duration::from_millis(500);
-/// How long a recall waits for an index of fewer items, which only very long texts take.
+/// A search that has waited this long has the load go on without it, because a hook does not wait much longer.
+const OWN_LOAD_MAX: Duration = Duration::from_millis(200);
+/// How long a search waits for its indexes. The gateway then asks again, until the call's time is up.
 const WARM_WAIT_MAX: Duration = Duration::from_secs(10);
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+fn too_large() -> CallError {
+    CallError::rejected(
+        "limit_exceeded",
+        "the recall indexes of this search do not fit into the server's memory; name a smaller project, or ask the operator to raise \
+recall.index_bytes_max",
+    )
+}
 
 /// How a tenant's index stands.
 pub(crate) struct IndexStatus {
@@ -40,20 +46,6 @@ pub(crate) struct IndexStatus {
 }
 
 impl Engine {
-    /// The parts that are searched. One project and the items without a project always are, even if they evict each other.
-    fn chosen(&self, cover: &Cover) -> Vec<Part> {
-        if !cover.may_be_cut {
-            return cover.parts.iter().map(|(part, _)| part.clone()).collect();
-        }
-        let fitting = self.indexes.fitting(&cover.home, &cover.parts);
-        if fitting.len() == cover.parts.len() || cover.foreign == 0 {
-            return fitting;
-        }
-        // What others have loaded must not take the place of the caller's own projects.
-        self.indexes
-            .fitting(&cover.home, &cover.parts[..cover.parts.len() - cover.foreign])
-    }
-
     /// Waits until the indexes are here and lack few changes. To load a large one takes seconds: whoever waits for it this
     /// way holds no place that the reads of others need.
     pub(crate) async fn warm(self: &Arc<Self>, cover: &Cover) -> Result<(), CallError> {
@@ -63,46 +55,27 @@ impl Engine {
     /// As [`Self::warm`], with another number of changes that each may lack. While they are read more may come.
     pub(crate) async fn warm_up_to(self: &Arc<Self>, cover: &Cover, behind_max: usize) -> Result<(), CallError> {
         let _timer = timings::time(Phase::LoadIndex);
-        // The first choice rests on estimated sizes.
-        for _ in 0..=usize::from(cover.may_be_cut) {
-            for part in self.chosen(cover) {
-                self.warm_part(cover, &part, behind_max).await?;
+        let mut is_checked = false;
+        for (part, _) in &cover.parts {
+            // A loaded index tells the size of the others, and must not be evicted for them.
+            let is_loaded = self.indexes.peek(&cover.home, part).is_some();
+            if cover.spans_tenant && !(is_loaded && is_checked) && !self.indexes.may_fit(&cover.home, &cover.parts) {
+                return Err(too_large());
             }
+            is_checked = true;
+            self.warm_part(cover, part, behind_max).await?;
         }
         Ok(())
     }
 
-    /// As [`Self::warm`], but gives what is loaded so far rather than wait for many items. The load then goes on.
-    pub(crate) async fn warm_or_partial(self: &Arc<Self>, cover: &Cover) -> Result<Option<Index>, CallError> {
-        let partial = async {
-            let began = Instant::now();
-            if cover.may_be_cut {
-                tokio::time::sleep(COMBINED_WAIT_MIN).await;
-            }
-            loop {
-                let parts = cover.parts.iter();
-                let loaded: Vec<Handle> = parts
-                    .filter_map(|(part, _)| self.indexes.lookup(&cover.home, part))
-                    .collect();
-                let counted = loaded.iter().filter(|handle| cover.may_be_cut || !handle.complete);
-                let items = counted.map(|handle| handle.items).reduce(|sum, items| sum + items);
-                if items.is_some_and(|items| items >= PARTIAL_ITEMS_MIN || began.elapsed() >= WARM_WAIT_MAX) {
-                    return loaded;
-                }
-                tokio::time::sleep(WARM_POLL).await;
-            }
-        };
-        let loaded = tokio::select! {
-            biased;
-            warmed = self.warm(cover) => return warmed.map(|()| None),
-            loaded = partial => loaded,
-        };
-        if cover.may_be_cut {
-            self.warm_in_background(cover);
+    /// As [`Self::warm`] for a search, which fails as unavailable if that takes long. The load then goes on.
+    pub(crate) async fn warm_in_time(self: &Arc<Self>, cover: &Cover) -> Result<(), CallError> {
+        if let Ok(warmed) = tokio::time::timeout(OWN_LOAD_MAX, self.warm(cover)).await {
+            return warmed;
         }
-        let indexes = loaded.into_iter().map(|handle| handle.index).collect();
-        self.blocking(move |engine| Ok(Some(engine.combined(indexes, false))))
-            .await
+        self.warm_in_background(cover);
+        let warmed = tokio::time::timeout(WARM_WAIT_MAX, self.warm(cover)).await;
+        warmed.unwrap_or_else(|_| Err(CallError::unavailable("the recall index is still loading", RETRY_AFTER)))
     }
 
     /// At most once at a time for each tenant.
@@ -151,9 +124,47 @@ impl Engine {
 
     /// One index of all that a cover holds as of now, loaded on first use: see [`Self::warm`]. Blocks.
     pub(crate) fn index(&self, cover: &Cover) -> Result<Index, CallError> {
-        let chosen = self.chosen(cover);
-        let indexes = chosen.iter().map(|part| self.load(&cover.home, part, cover.is_divided));
-        Ok(self.combined(indexes.collect::<Result<_, _>>()?, chosen.len() < cover.parts.len()))
+        let indexes = cover
+            .parts
+            .iter()
+            .map(|(part, _)| self.load(&cover.home, part, cover.is_divided));
+        let mut indexes: Vec<Index> = indexes.collect::<Result<_, _>>()?;
+        if indexes.len() == 1 {
+            return Ok(indexes.remove(0));
+        }
+        let (model, dimensions) = self.indexes.vector_space();
+        Ok(Arc::new(RwLock::new(TenantIndex::combining(
+            model, dimensions, indexes,
+        ))))
+    }
+
+    /// The same for a search, which must not miss the oldest conversations of a project that exceeds the budget.
+    pub(crate) fn whole_index(&self, cover: &Cover) -> Result<Index, CallError> {
+        let index = self.index(cover)?;
+        if index.read().is_cut() {
+            return Err(too_large());
+        }
+        Ok(index)
+    }
+
+    /// The most vectors that a search in this tenant compares one by one. An index with more keeps its turns' vectors in files.
+    ///
+    /// The projects of a large tenant would otherwise each be small enough to keep theirs in RAM, and would take most of it together.
+    pub(crate) fn exact_scan_max(&self, rows: TenantRows<'_>) -> usize {
+        let counters = rows.state().counters;
+        let most = self.options.exact_scan_max;
+        if counters.memories() + counters.turns > most as u64 {
+            most / 20
+        } else {
+            most
+        }
+    }
+
+    pub(crate) fn exact_scan_max_of(&self, home: &Home) -> usize {
+        let read = self.database.read(home.shard, |tables| {
+            self.exact_scan_max(TenantRows::new(tables, &home.tenant))
+        });
+        read.unwrap_or(self.options.exact_scan_max)
     }
 
     /// As [`Self::index`], with a cover chosen now.
@@ -166,16 +177,6 @@ impl Engine {
             self.cover(shard, TenantRows::new(tables, tenant), reach, None)
         });
         cover.map_err(|fault| CallError::unreadable("choose a recall index", &fault))
-    }
-
-    fn combined(&self, indexes: Vec<Index>, is_cut: bool) -> Index {
-        match indexes.as_slice() {
-            [only] if !is_cut => Arc::clone(only),
-            _ => {
-                let (model, dimensions) = self.indexes.vector_space();
-                Arc::new(RwLock::new(TenantIndex::combining(model, dimensions, indexes, is_cut)))
-            }
-        }
     }
 
     fn load(&self, home: &Home, part: &Part, is_divided: bool) -> Result<Index, CallError> {

@@ -157,7 +157,7 @@ async fn watch_for(
 async fn forget_in_exchanges(call: &Call, plan: &mut Plan, watch: Watch) -> Result<(), CallError> {
     let recent = watch.at.plus(-RECENT);
     let mut rules = Rules::new(watch);
-    for recorded in recorded::own_exchanges(call, search_texts(&rules.watch)).await? {
+    for recorded in recorded::own_exchanges(call, search_texts(&rules.watch), &mut plan.exchanges).await? {
         let timing = if recorded.at >= recent {
             Timing::Recent
         } else {

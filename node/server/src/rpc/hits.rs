@@ -10,7 +10,7 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::quotation::shows_pasted;
 use waggle_language::time_words::TimeOrder;
 use waggle_proto::wire::{self, AnswerExplain, FusionHit, HitExplain, Interpretation, QueryReply, ReadPoint};
-use waggle_recall::episode::activity_of;
+
 use waggle_recall::index::Hit;
 use waggle_recall::pipeline::news::News;
 use waggle_recall::pipeline::{Body, Entry, MemoryHit, Recall, Request, Thread, TurnHit, entries_within};
@@ -50,7 +50,9 @@ pub(super) fn reply(
         }),
         more: recall.more,
         is_narrowed: request.narrowing.is_some(),
-        is_exact: request.narrowing.as_ref().is_some_and(|narrowing| narrowing.is_exact),
+        is_exact: request.is_exact(),
+        memories_beyond: recall.unread.memories as u32,
+        turns_beyond: recall.unread.turns as u32,
         weak: recall.weak,
         awaiting_vectors: recall.search.awaiting_vectors as u64,
         closest: recall.closest.iter().map(|entry| view.weak(entry)).collect(),
@@ -147,7 +149,7 @@ impl View<'_> {
         let own = wire::TurnHit {
             possibly_outdated: is_doubtful(hit),
             explain: self.request.explain.then(|| explained(&entry.hit)),
-            branch: activity_of(self.rows, &hit.turn).unwrap_or_default().branch,
+
             ..self.turn(hit, entry)
         };
         let other = other.as_ref().map(|other| wire::TurnHit {
@@ -163,10 +165,7 @@ impl View<'_> {
             possibly_outdated: waggle_recall::pipeline::was_corrected(self.rows, self.request, &hit.turn),
             ..self.unranked(hit)
         };
-        let mut turns: Vec<wire::TurnHit> = thread.turns.iter().map(turn).collect();
-        if let Some((first, hit)) = turns.first_mut().zip(thread.turns.first()) {
-            first.branch = activity_of(self.rows, &hit.turn).unwrap_or_default().branch;
-        }
+        let turns = thread.turns.iter().map(turn).collect();
         let note = |memory: &Memory| wire::NodeHit {
             memory: Some(views::brief(self.rows, memory, self.request.at()).0),
             ..wire::NodeHit::default()
@@ -200,7 +199,8 @@ impl View<'_> {
             role: u32::from(turn.role.number()),
             text: turn.text.clone(),
             truncated: hit.truncated,
-            pasted: turn.role == Role::User && self.shows_pasted(hit),
+            pasted: turn.role == Role::User && is_pasted(hit),
+            branch: hit.branch.clone(),
             observed_at: turn.observed_at.0,
             memory_ids: hit.memories.iter().map(|id| id.bytes().to_vec()).collect(),
             superseded: hit.superseded,
@@ -208,16 +208,6 @@ impl View<'_> {
             author: turn.author.to_string(),
             ..wire::TurnHit::default()
         }
-    }
-
-    /// A single line that is shown whole has its introduction with it.
-    fn shows_pasted(&self, hit: &TurnHit) -> bool {
-        let whole = hit
-            .truncated
-            .then(|| waggle_recall::turns::read(self.rows, hit.turn.id))
-            .flatten();
-        let message = &whole.as_ref().unwrap_or(&hit.turn).text;
-        message.contains('\n') && shows_pasted(message, &hit.turn.text)
     }
 
     fn memory(&self, entry: &Entry, hit: &MemoryHit) -> wire::NodeHit {
@@ -261,6 +251,16 @@ impl View<'_> {
             },
         }
     }
+}
+
+/// A single line that is shown whole has its introduction with it.
+fn is_pasted(hit: &TurnHit) -> bool {
+    let message = if hit.uncut.is_empty() {
+        &hit.turn.text
+    } else {
+        &hit.uncut
+    };
+    message.contains('\n') && shows_pasted(message, &hit.turn.text)
 }
 
 fn explained(hit: &Hit) -> HitExplain {

@@ -62,8 +62,7 @@ fn with_reach<T>(
     let source = Source {
         rows,
         index: &index,
-        is_partial: false,
-        candidates: None,
+
         reranker: None,
         tuning: &engine.tuning,
     };

@@ -11,7 +11,6 @@ use waggle_domain::base::kind::Role;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{self, PrimeItem, PrimeReply, PrimeRequest, QueryRequest};
 use waggle_recall::briefing::{Budget, Line, Precedence, Subject};
-use waggle_recall::pipeline::Purpose;
 
 use super::query;
 use crate::call::Call;
@@ -75,7 +74,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
         read_after_index: message.read_after_index,
         ..QueryRequest::default()
     };
-    let (mut request, fetched) = query::fetch(&call, question, Purpose::Search).await?;
+    let (mut request, fetched) = query::fetch(&call, &question).await?;
     request.reader = message.personal.then(|| Arc::clone(&call.rights.viewer));
     if message.personal && fetched.cover.is_one_project() {
         request.preferences = Box::pin(preferences(&call)).await?;

@@ -6,8 +6,8 @@ mod search;
 
 use std::sync::Arc;
 
-use parking_lot::RwLock;
-use waggle_config::limits::{DEPTH_MAX, EXPAND_DEPTH_MAX, NODES_MAX, QUERY_BYTES_MAX};
+use parking_lot::{Mutex, RwLock};
+use waggle_config::limits::{DEPTH_MAX, EXPAND_DEPTH_MAX, NODES_MAX, QUERIES_MAX, QUERY_BYTES_MAX};
 use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::owner::{PersonId, is_end_user, person_of};
 use waggle_domain::base::time::Millis;
@@ -16,7 +16,7 @@ use waggle_domain::governance::repositories::personal_project;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::query_request::Mode;
 use waggle_proto::wire::{self, QueryReply, QueryRequest};
-use waggle_recall::index::{Candidates, Items, TenantIndex};
+use waggle_recall::index::{Items, TenantIndex};
 use waggle_recall::pipeline::phrases;
 use waggle_recall::pipeline::{self, Purpose, Recall, Request, Source};
 use waggle_recall::rank::Tuning;
@@ -24,13 +24,10 @@ use waggle_recall::rank::Tuning;
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::engine::indexes::{Cover, Reach};
+use crate::engine::qdrant::{self, mirror::Mirror};
 use crate::error::CallError;
 use rerank::Reranking;
 
-pub(super) const INDEX_WARMING: &str =
-    "index_warming: the recall index is still loading, so results are incomplete; retry shortly";
-pub(super) const INDEX_INCOMPLETE: &str = "index_incomplete: some projects or older conversations were not searched, \
-     because their indexes do not fit; name a project, or ask the operator to raise recall.index_bytes_max";
 const PERIOD_ONLY: &str = "period_only: nothing matches the query's words, so the hits are everything from its period";
 const TURNS_CUT: &str =
     "list_cut: only the latest conversations were compared with the writer; name a project or use `in`";
@@ -69,117 +66,164 @@ fn refuse_blank(message: &QueryRequest) -> Result<(), CallError> {
 }
 
 /// What recall needs from outside the tenant's rows.
+#[derive(Clone)]
 pub(super) struct Fetched {
     pub(super) shard: ShardId,
     pub(super) cover: Cover,
-    /// Set while the tenant's index loads.
-    partial_index: Option<Arc<RwLock<TenantIndex>>>,
-    candidates: Option<Candidates>,
-    /// Replaces the node's, for a model with its own floor.
-    tuning: Option<Tuning>,
+    /// For the tenant's size, and for a model with its own floor.
+    tuning: Tuning,
+    /// On a follower, what Qdrant may lack.
+    mirror: Option<Arc<Mutex<Mirror>>>,
     warnings: Vec<String>,
     /// Says where the caller's own earlier work is.
     pub(super) earlier_work: Option<String>,
 }
 
-/// Checks a request, waits for its read point and the index, embeds the query and asks Qdrant.
-pub(super) async fn fetch(
-    call: &Call,
-    message: QueryRequest,
-    purpose: Purpose,
-) -> Result<(Request, Arc<Fetched>), CallError> {
-    let (engine, shard) = (&call.engine, call.shard);
-    let mut request = checked(&message, engine.clock.wall())?;
-    // An explanation counts what the scope leaves out.
-    let project_key = if request.explain {
-        String::new()
-    } else {
-        request.scope.project_key()
-    };
-    let mut mirror = None;
-    if message.bounded {
-        call.at_least(message.read_after_index).await?;
-    } else if call.any_replica {
-        mirror = Box::pin(super::follower_read::prepare(call, &project_key)).await?;
-    } else {
-        call.linearize().await?;
-    }
-    let mut warnings = Vec::new();
-    if !engine.embedder.is_available() {
-        warnings.push("lexical_only: no embedding model is loaded, words alone decide".to_owned());
-    }
-    let cover = call.cover(Reach::of_search(&project_key)).await?;
-    let partial_index = if message.shows_warnings {
-        engine.warm_or_partial(&cover).await?
-    } else {
-        engine.warm(&cover).await?;
-        None
-    };
-    let mut meaning = request.query.trim().to_owned();
-    if message.parses_query
-        && partial_index.is_none()
-        && let Some((speaker, rest)) = Box::pin(named_speaker(call, &cover, &request)).await?
-    {
-        request.speaker = Some(speaker);
-        meaning = rest;
-    }
-    if !meaning.is_empty() {
-        request.vector = engine.embedder.for_query(call.cache_scope(), meaning).await;
-    }
-    let failure = engine.embedder.failure().filter(|_| request.vector.is_none());
-    // A prompt has its own rule for what the model cannot read.
-    if purpose == Purpose::Search {
-        request
-            .vector
-            .take_if(|vector| pipeline::is_unknown_script(&vector.model, &request.query));
-    }
-    if failure.is_some() && call.any_replica && !engine.shard(shard)?.leads() {
-        return Err(CallError::not_leader(0));
-    }
-    warnings.extend(failure.map(|cause| format!("embedding_failed: {cause}")));
-    let (candidates, fallback) = match partial_index {
-        Some(_) => (None, Some(INDEX_WARMING.to_owned())),
-        None => {
-            crate::engine::qdrant::candidates(engine, shard, &call.tenant, request.vector.as_ref(), mirror.as_deref())
-                .await?
-        }
-    };
-    let tuning = match request.vector {
-        Some(_) => Box::pin(engine.embedder.calibrated(&engine.tuning)).await,
-        None => None,
-    };
-    let earlier_work = match &call.rights.viewer.person {
-        Some(person) if message.shows_warnings && purpose == Purpose::Search => {
-            let (person, key) = (person.clone(), request.scope.project_key());
-            Box::pin(call.read_few(move |_, rows| Ok(earlier_work(rows, &person, &key)))).await?
-        }
-        _ => None,
-    };
-    let fetched = Fetched {
-        earlier_work,
-        tuning,
-        shard,
-        cover,
-        partial_index,
-        candidates,
-        warnings: fallback.into_iter().chain(warnings).collect(),
-    };
-    Ok((request, Arc::new(fetched)))
+/// Checks a request with one wording, waits for its read point and the index, and embeds the query.
+pub(super) async fn fetch(call: &Call, message: &QueryRequest) -> Result<(Request, Arc<Fetched>), CallError> {
+    let request = checked(message, &message.query, call.engine.clock.wall())?;
+    let mut fetched = Fetched::of(call, message, &request, Purpose::Search).await?;
+    let mut queries = fetched
+        .embed(call, vec![request], message.parses_query, Purpose::Search)
+        .await?;
+    Ok((queries.remove(0), Arc::new(fetched)))
 }
 
-async fn named_speaker(call: &Call, cover: &Cover, request: &Request) -> Result<Option<(String, String)>, CallError> {
-    let (cover, request) = (cover.clone(), request.clone());
+/// The request once for each of its wordings.
+fn wordings_of(message: &QueryRequest, now: Millis) -> Result<Vec<Request>, CallError> {
+    if message.queries.len() >= QUERIES_MAX {
+        return Err(CallError::invalid(
+            "queries",
+            format!("at most {QUERIES_MAX} with the query"),
+        ));
+    }
+    let texts = std::iter::once(&message.query).chain(&message.queries);
+    texts.map(|text| checked(message, text, now)).collect()
+}
+
+impl Fetched {
+    /// Waits for a request's read point and its index.
+    async fn of(call: &Call, message: &QueryRequest, request: &Request, purpose: Purpose) -> Result<Self, CallError> {
+        let engine = &call.engine;
+        // An explanation counts what the scope leaves out.
+        let project_key = if request.explain {
+            String::new()
+        } else {
+            request.scope.project_key()
+        };
+        let mut mirror = None;
+        if message.bounded {
+            call.at_least(message.read_after_index).await?;
+        } else if call.any_replica {
+            mirror = Box::pin(super::follower_read::prepare(call, &project_key)).await?;
+        } else {
+            call.linearize().await?;
+        }
+        let mut warnings = Vec::new();
+        if !engine.embedder.is_available() {
+            warnings.push("lexical_only: no embedding model is loaded, words alone decide".to_owned());
+        }
+        let cover = call.cover(Reach::of_search(&project_key)).await?;
+        engine.warm_in_time(&cover).await?;
+        let earlier_work = match &call.rights.viewer.person {
+            Some(person) if message.shows_warnings && purpose == Purpose::Search => {
+                let (person, key) = (person.clone(), request.scope.project_key());
+                Box::pin(call.read_few(move |_, rows| Ok(earlier_work(rows, &person, &key)))).await?
+            }
+            _ => None,
+        };
+        let tuning = Tuning {
+            exact_scan_max: cover.exact_scan_max,
+            ..engine.tuning.clone()
+        };
+        Ok(Self {
+            shard: call.shard,
+            cover,
+            tuning,
+            mirror,
+            warnings,
+            earlier_work,
+        })
+    }
+
+    /// Embeds the wordings, and returns the queries that they make, each with what Qdrant proposes for it.
+    async fn embed(
+        &mut self,
+        call: &Call,
+        mut wordings: Vec<Request>,
+        finds_speakers: bool,
+        purpose: Purpose,
+    ) -> Result<Vec<Request>, CallError> {
+        let engine = &call.engine;
+        let mut texts = Vec::from_iter(wordings.iter().map(|wording| wording.query.trim().to_owned()));
+        if finds_speakers {
+            let named = Box::pin(named_speakers(call, &self.cover, wordings.clone())).await?;
+            for ((wording, text), named) in wordings.iter_mut().zip(&mut texts).zip(named) {
+                if let Some((speaker, rest)) = named {
+                    wording.speaker = Some(speaker);
+                    *text = rest;
+                }
+            }
+        }
+        let vectors = engine.embedder.for_queries(call.cache_scope(), texts).await;
+        let mut failure = None;
+        for (wording, vector) in wordings.iter_mut().zip(vectors) {
+            match vector {
+                None => failure = engine.embedder.failure(),
+                // A prompt has its own rule for what the model cannot read.
+                Some(vector)
+                    if purpose == Purpose::Search && pipeline::is_unknown_script(&vector.model, &wording.query) => {}
+                vector => wording.vector = vector,
+            }
+        }
+        if failure.is_some() && call.any_replica && !engine.shard(call.shard)?.leads() {
+            return Err(CallError::not_leader(0));
+        }
+        self.warnings
+            .extend(failure.map(|cause| format!("embedding_failed: {cause}")));
+        let mut queries = pipeline::wordings::join(wordings);
+        for query in &mut queries {
+            let asked = qdrant::candidates(
+                engine,
+                call.shard,
+                &call.tenant,
+                query.vector.as_ref(),
+                self.mirror.as_deref(),
+            );
+            let (candidates, fallback) = asked.await?;
+            query.candidates = candidates.map(Arc::new);
+            if let Some(warning) = fallback.filter(|warning| !self.warnings.contains(warning)) {
+                self.warnings.insert(0, warning);
+            }
+        }
+        if queries.iter().any(|query| query.vector.is_some())
+            && let Some(calibrated) = Box::pin(engine.embedder.calibrated(&self.tuning)).await
+        {
+            self.tuning = calibrated;
+        }
+        Ok(queries)
+    }
+}
+
+/// For each wording, the speaker whom it names, and its text without that name.
+async fn named_speakers(
+    call: &Call,
+    cover: &Cover,
+    wordings: Vec<Request>,
+) -> Result<Vec<Option<(String, String)>>, CallError> {
+    let cover = cover.clone();
     call.read(move |engine, rows| {
         let index = engine.index(&cover)?;
         let source = Source {
             rows,
             index: &index,
-            is_partial: false,
-            candidates: None,
             reranker: None,
             tuning: &engine.tuning,
         };
-        Ok(phrases::speaker(source, &request))
+        Ok(wordings
+            .iter()
+            .map(|wording| phrases::speaker(source, wording))
+            .collect())
     })
     .await
 }
@@ -203,30 +247,21 @@ fn earlier_work(rows: TenantRows<'_>, person: &PersonId, key: &str) -> Option<St
 
 impl Fetched {
     pub(super) fn index(&self, engine: &Engine) -> Result<Arc<RwLock<TenantIndex>>, CallError> {
-        match &self.partial_index {
-            Some(index) => Ok(Arc::clone(index)),
-            None => engine.index(&self.cover),
-        }
+        engine.whole_index(&self.cover)
     }
 
-    pub(super) fn source<'a>(
-        &'a self,
-        engine: &'a Engine,
-        rows: TenantRows<'a>,
-        index: &'a RwLock<TenantIndex>,
-    ) -> Source<'a> {
+    pub(super) fn source<'a>(&'a self, rows: TenantRows<'a>, index: &'a RwLock<TenantIndex>) -> Source<'a> {
         Source {
             rows,
             index,
-            is_partial: self.partial_index.is_some(),
-            candidates: self.candidates.as_ref(),
+
             reranker: None,
-            tuning: self.tuning.as_ref().unwrap_or(&engine.tuning),
+            tuning: &self.tuning,
         }
     }
 
-    pub(super) fn warnings(&self, request: &Request, recall: &Recall, index: &RwLock<TenantIndex>) -> Vec<String> {
-        let mut warnings = Vec::from_iter(index.read().is_cut().then(|| INDEX_INCOMPLETE.to_owned()));
+    pub(super) fn warnings(&self, request: &Request, recall: &Recall) -> Vec<String> {
+        let mut warnings = Vec::new();
         if request.as_of.is_some() && request.include_invalidated {
             warnings.push("as_of_overrides_include_invalidated".to_owned());
         }
@@ -244,9 +279,9 @@ impl Fetched {
     }
 }
 
-fn checked(message: &QueryRequest, now: Millis) -> Result<Request, CallError> {
+fn checked(message: &QueryRequest, query: &str, now: Millis) -> Result<Request, CallError> {
     let scope = wire::scope_of(message.scope.clone())?;
-    let (bytes, limit) = (message.query.len(), message.max_nodes as usize);
+    let (bytes, limit) = (query.len(), message.max_nodes as usize);
     if bytes > QUERY_BYTES_MAX {
         return Err(CallError::invalid(
             "query",
@@ -257,7 +292,7 @@ fn checked(message: &QueryRequest, now: Millis) -> Result<Request, CallError> {
         return Err(CallError::invalid("max_nodes", format!("{limit}; 1 to {NODES_MAX}")));
     }
     let kinds = message.kinds.iter().map(|kind| super::store_memory::kind_of(*kind));
-    let mut request = Request::new(&message.query, now);
+    let mut request = Request::new(query, now);
     request.scope = scope;
     request.strict_scope = message.strict_scope;
     request.items = match message.mode() {
@@ -278,6 +313,9 @@ fn checked(message: &QueryRequest, now: Millis) -> Result<Request, CallError> {
     request.excerpt_bytes = message.excerpt_bytes.map(|bytes| bytes as usize);
     request.thread_bytes = (message.thread_bytes as usize).min(THREAD_BYTES_MAX);
     request.reply_bytes = (message.reply_bytes as usize).min(THREAD_BYTES_MAX);
+    if message.reply_bytes > 0 {
+        request.line_bytes_max = message.reply_bytes as usize;
+    }
     if let Some(since) = message.since {
         request.intent.period = Some((Millis(since), Millis(i64::MAX)));
     }

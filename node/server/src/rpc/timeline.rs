@@ -50,11 +50,11 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TimelineRequest) -> Re
         ));
     }
     let by_query = by_query || (request.by_time_said && id.is_none());
-    let (found, is_cut) = if by_query {
+    let found = if by_query {
         recalled(engine, &request).await?
     } else {
         call.linearize().await?;
-        (Vec::new(), false)
+        Vec::new()
     };
     call.read(move |engine, rows| {
         let until = request.until.map_or(engine.now(rows), Millis);
@@ -82,14 +82,14 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TimelineRequest) -> Re
         Ok(TimelineReply {
             items,
             until: until.0,
-            more: more || is_cut,
+            more,
         })
     })
     .await
 }
 
-/// What a query finds, by the same recall as query_graph, closed ones too, and whether the search was incomplete.
-async fn recalled(engine: &Arc<Engine>, request: &TimelineRequest) -> Result<(Vec<MemoryId>, bool), CallError> {
+/// What a query finds, by the same recall as query_graph, closed ones too.
+async fn recalled(engine: &Arc<Engine>, request: &TimelineRequest) -> Result<Vec<MemoryId>, CallError> {
     let question = QueryRequest {
         context: request.context.clone(),
         scope: request.scope.clone(),
@@ -106,8 +106,7 @@ async fn recalled(engine: &Arc<Engine>, request: &TimelineRequest) -> Result<(Ve
     let reply = query::without_reranking(engine, question).await?;
     let ids = reply.nodes.iter().filter_map(|hit| hit.memory.as_ref());
     let ids = ids.map(|memory| wire::memory_id("node_id", &memory.id));
-    let is_cut = reply.warnings.iter().any(|warning| warning == query::INDEX_INCOMPLETE);
-    Ok((ids.collect::<Result<_, _>>()?, is_cut))
+    ids.collect::<Result<_, _>>().map_err(Into::into)
 }
 
 /// A memory and its neighbourhood; an erased one is alone.

@@ -118,16 +118,25 @@ async fn measure(data: &Path, corpus: &Corpus, size: u64, empty: u64) -> Result<
     }))
 }
 
+/// Whether a search has failed because its index loads. A baseline of 0.8.0 says so in a warning.
+fn is_loading(reply: &Result<impl ToString>) -> bool {
+    match reply {
+        Ok(reply) => reply.to_string().contains("index_warming"),
+        Err(error) => format!("{error:#}").contains("still loading"),
+    }
+}
+
 /// The times until the first response and the first complete one. Returns once compaction has ended as well.
 async fn load_index(dev: &Dev, corpus: &Corpus) -> Result<(Duration, Duration)> {
     let (client, began) = (Client::of(dev)?, Instant::now());
-    let mut response = recall(&client, corpus, CALLS).await?;
+    let mut response = recall(&client, corpus, CALLS).await;
     let first = began.elapsed();
-    while response["warnings"].to_string().contains("index_warming") {
+    while is_loading(&response) {
         ensure!(began.elapsed() < WAIT_MAX, "the index is still loading");
         tokio::time::sleep(Duration::from_millis(100)).await;
-        response = recall(&client, corpus, CALLS).await?;
+        response = recall(&client, corpus, CALLS).await;
     }
+    response?;
     let loaded = began.elapsed();
     idle(dev.pid()).await?;
     Ok((first, loaded))

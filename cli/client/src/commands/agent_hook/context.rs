@@ -143,9 +143,7 @@ pub(super) fn page(recalled: &AgentContext, conversation: &mut Conversation, mar
         lines.extend((omitted > 0).then(|| format!("(Lines that did not fit: {omitted}. query_graph finds them.)")));
     }
     lines.extend(earlier_work);
-    if warns(recalled, "index_warming") {
-        lines.push("(index_warming: this briefing is incomplete)".to_owned());
-    }
+
     lines
 }
 

@@ -1,11 +1,12 @@
 //! Chooses the indexes that a call needs.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use waggle_domain::base::owner::PERSONAL;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
-use waggle_domain::governance::permissions::{Permissions, Right};
+use waggle_domain::governance::permissions::Permissions;
 use waggle_domain::governance::repositories::is_shared_name;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_recall::cache::{Home, Part};
@@ -44,15 +45,26 @@ pub(crate) struct Cover {
     pub(crate) parts: Vec<(Part, usize)>,
     /// False for a tenant with one index.
     pub(crate) is_divided: bool,
-    /// Whether parts may be left out, with a warning, to stay within the budget.
-    pub(crate) may_be_cut: bool,
-    /// How many of the last parts are projects outside the caller's namespaces, where only single items may be readable.
-    pub(crate) foreign: usize,
+    /// Whether it has each project of a tenant that is divided.
+    pub(crate) spans_tenant: bool,
+    /// See [`Engine::exact_scan_max`].
+    pub(crate) exact_scan_max: usize,
 }
 
 impl Cover {
     pub(crate) fn is_one_project(&self) -> bool {
-        self.is_divided && !self.may_be_cut && self.parts.iter().all(|(part, _)| *part != Part::Whole)
+        self.is_divided && !self.spans_tenant && self.parts.iter().all(|(part, _)| *part != Part::Whole)
+    }
+
+    /// One for each part, for a caller that goes through them in turn.
+    pub(crate) fn each_part(&self) -> Vec<Self> {
+        let only = |part: &(Part, usize)| Self {
+            home: self.home.clone(),
+            parts: vec![part.clone()],
+            spans_tenant: false,
+            ..*self
+        };
+        self.parts.iter().map(only).collect()
     }
 }
 
@@ -120,7 +132,8 @@ impl Engine {
         reach: &Reach,
         permissions: Option<&Permissions>,
     ) -> Cover {
-        let (is_divided, mut may_be_cut, mut foreign) = (self.divides(rows), false, 0);
+        let is_divided = self.divides(rows);
+        let mut spans_tenant = false;
         let home = Home {
             shard,
             tenant: rows.tenant().clone(),
@@ -132,10 +145,11 @@ impl Engine {
             Reach::Project(key) => parts_of_project(rows, key),
             Reach::ProjectAndLoaded(key) => {
                 let mut parts = parts_of_project(rows, key);
+                let own = BTreeSet::from_iter(parts.iter().map(|(part, _)| part.clone()));
                 for part in self.indexes.loaded_parts(&home) {
                     let is_shared =
                         matches!(&part, Part::Project(key) if is_shared_name(key)) && part != Part::listing();
-                    if is_shared && parts.iter().all(|(known, _)| *known != part) {
+                    if is_shared && !own.contains(&part) {
                         parts.push((part, 0));
                     }
                 }
@@ -144,13 +158,9 @@ impl Engine {
             Reach::Tenant => match occupied_projects(rows, permissions.and_then(Permissions::only_personal)) {
                 None => vec![(Part::Whole, 0)],
                 Some(mut projects) => {
-                    may_be_cut = true;
+                    spans_tenant = true;
                     projects.retain(|project| !permissions.is_some_and(|view| view.hides(&project.key)));
-                    let is_foreign = |project: &Occupied| {
-                        permissions.is_some_and(|view| !view.allows_project(Right::Read, &project.key))
-                    };
-                    projects.sort_by_cached_key(is_foreign);
-                    foreign = projects.iter().filter(|project| is_foreign(project)).count();
+
                     let part = |project: Occupied| (Part::Project(project.key), project.items);
                     projects.into_iter().map(part).collect()
                 }
@@ -160,8 +170,8 @@ impl Engine {
             home,
             parts,
             is_divided,
-            may_be_cut,
-            foreign,
+            spans_tenant,
+            exact_scan_max: self.exact_scan_max(rows),
         }
     }
 }

@@ -121,7 +121,7 @@ pub(super) fn open(scan: &PartScan<'_>, tenant: &TenantId, bytes_max: usize) -> 
     });
     let opened = stored.open(
         (&journal.changed, &own),
-        (bytes_max, engine.options.exact_scan_max),
+        (bytes_max, engine.exact_scan_max_of(&home)),
         fallback,
     );
     drop(files);

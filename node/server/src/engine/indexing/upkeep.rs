@@ -375,7 +375,7 @@ impl<'a> Upkeep<'a> {
         let is_due = engine.indexes.peek(self.home, part).is_some_and(|loaded| {
             let index = loaded.index.read();
             index.has_damaged_file()
-                || (is_complete && index.has_long_tail(engine.options.exact_scan_max))
+                || (is_complete && index.has_long_tail(engine.exact_scan_max_of(self.home)))
                 || ((self.step != Step::Build || !is_complete) && index.has_deleted_file())
         });
         let changed = || {

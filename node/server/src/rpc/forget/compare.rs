@@ -71,6 +71,14 @@ pub(super) struct Match {
     pub(super) statement: usize,
 }
 
+/// The sentences of a text.
+pub(super) type Wordings = Vec<(Range<usize>, Wording)>;
+
+pub(super) fn wordings_of(text: &str) -> Wordings {
+    let all = sentences(text).into_iter();
+    all.map(|range| (range.clone(), Wording::of(&text[range]))).collect()
+}
+
 /// What must not be repeated.
 #[derive(Default)]
 pub(super) struct Statements(Vec<Sentence>);
@@ -106,16 +114,20 @@ impl Statements {
     /// The sentences of a text that repeat a statement, each with the position of that statement. In the exchange that the
     /// statements came from, three quarters of the words suffice. Elsewhere a sentence needs all of them.
     pub(super) fn repeated_in(&self, text: &str, is_source: bool) -> Vec<(Range<usize>, usize)> {
+        self.repeated_among(&wordings_of(text), is_source)
+    }
+
+    /// The same for a text that has been split already.
+    pub(super) fn repeated_among(&self, sentences: &Wordings, is_source: bool) -> Vec<(Range<usize>, usize)> {
         let repeats = if is_source {
             Wording::repeats
         } else {
             Wording::repeats_all_of
         };
         let mut found = Vec::new();
-        for range in sentences(text) {
-            let sentence = Wording::of(&text[range.clone()]);
+        for (range, sentence) in sentences {
             for (position, statement) in self.0.iter().enumerate() {
-                if repeats(&sentence, &statement.wording) {
+                if repeats(sentence, &statement.wording) {
                     found.push((range.clone(), position));
                 }
             }

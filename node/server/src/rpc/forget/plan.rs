@@ -20,7 +20,7 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_recall::turns::{exchange, replies_to};
 
 use super::compare::Statements;
-use super::recorded::{Recorded, own_exchanges};
+use super::recorded::{Known, own_exchanges};
 use super::rules::Message;
 use crate::call::{Call, ReadAccess};
 use crate::error::CallError;
@@ -54,6 +54,7 @@ pub(super) struct Plan {
     sources: Vec<TurnId>,
     /// The deletion has no reason, so it takes only what came from the named turns.
     pub(super) is_plain: bool,
+    pub(super) exchanges: Known,
     /// On the monotonic clock.
     began: Duration,
 }
@@ -161,6 +162,7 @@ impl Plan {
             kept_turns: Vec::new(),
             sources: Vec::new(),
             is_plain: false,
+            exchanges: Known::default(),
             began: call.engine.clock.monotonic(),
         }
     }
@@ -295,21 +297,21 @@ impl Plan {
         let mut statements = Statements::default();
         statements.add(&memory.content, 1);
         let start = &memory.content[..memory.content.floor_char_boundary(SEARCHED_BYTES_MAX)];
-        let mut candidates = own_exchanges(call, vec![start.to_owned()]).await?;
-        let repeats = |message: &Message| !statements.repeated_in(&message.text, true).is_empty();
-        candidates.retain(|recorded| recorded.exchange.messages.iter().any(repeats));
+        let mut candidates = own_exchanges(call, vec![start.to_owned()], &mut self.exchanges).await?;
         for at in stored_at {
-            // A later exchange with nearly the same words is the user's correction.
-            let could_store = |recorded: &&Recorded| {
-                recorded.began <= at.plus(CHAT_DELAY_MAX) && (at.plus(-BEFORE)..at.plus(AFTER)).contains(&recorded.at)
-            };
-            let nearest = candidates
-                .iter()
-                .filter(could_store)
-                .min_by_key(|recorded| (recorded.at.0 - at.0).abs());
-            for message in nearest.iter().flat_map(|recorded| &recorded.exchange.messages) {
+            candidates.sort_by_key(|recorded| ((recorded.at.0 - at.0).abs(), std::cmp::Reverse(recorded.at)));
+            let nearest = candidates.iter().find(|recorded| {
+                // A later exchange with nearly the same words is the user's correction.
+                let could_store = recorded.began <= at.plus(CHAT_DELAY_MAX)
+                    && (at.plus(-BEFORE)..at.plus(AFTER)).contains(&recorded.at);
+                could_store
+                    && recorded
+                        .messages()
+                        .any(|(_, sentences)| !statements.repeated_among(sentences, true).is_empty())
+            });
+            for (message, sentences) in nearest.into_iter().flat_map(|recorded| recorded.messages()) {
                 self.sources.push(message.id);
-                for (range, _) in statements.repeated_in(&message.text, true) {
+                for (range, _) in statements.repeated_among(sentences, true) {
                     self.hide_own(message, range, Some(memory.id));
                 }
             }

@@ -65,7 +65,7 @@ pub(in crate::rpc) async fn after_note(
     // First, because the exchange that asked may arrive during the search.
     call.engine.watches.keep(&call.tenant, rules.watch.clone());
     let mut plan = Plan::new(call);
-    for recorded in own_exchanges(call, search_texts(&rules.watch)).await? {
+    for recorded in own_exchanges(call, search_texts(&rules.watch), &mut plan.exchanges).await? {
         if recorded.at >= now.plus(-RECENT) && access.would_expose(project, &recorded.exchange.project) {
             rules.hide_in(call, &mut plan, &recorded.exchange, Timing::Recent).await;
         }

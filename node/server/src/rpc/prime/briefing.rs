@@ -14,7 +14,7 @@ use super::{item, quote};
 use crate::call::Call;
 use crate::error::CallError;
 use crate::rpc::hits::View;
-use crate::rpc::query::{self, Fetched};
+use crate::rpc::query::Fetched;
 use crate::rpc::views;
 
 /// The projects of one person's memory that a first briefing draws on.
@@ -39,13 +39,12 @@ pub(super) async fn handle(
     call.read(move |engine, rows| {
         request.now = engine.now(rows);
         let index = fetched.index(engine)?;
-        let mut composed = briefing::compose(fetched.source(engine, rows, &index), &request, &quotes, asked.budget);
+        let mut composed = briefing::compose(fetched.source(rows, &index), &request, &quotes, asked.budget);
         let briefing = &mut composed.briefing;
-        let mut warnings = fetched.warnings(&request, &briefing.recall, &index);
+        let mut warnings = fetched.warnings(&request, &briefing.recall);
         // Without a query nothing is sought by meaning, and texts without vectors are found like any other.
         if request.query.trim().is_empty() {
-            warnings.retain(|warning| [query::INDEX_WARMING, query::INDEX_INCOMPLETE].contains(&warning.as_str()));
-            warnings.extend(fetched.earlier_work.clone());
+            warnings = Vec::from_iter(fetched.earlier_work.clone());
         }
         if composed.has_more_conflicts {
             warnings.push(CONFLICTS_CUT.to_owned());
@@ -90,7 +89,7 @@ async fn quotes(call: &Call, request: &Request, fetched: &Arc<Fetched>) -> Resul
     let (request, fetched) = (request.clone(), Arc::clone(fetched));
     let quotable = call.read(move |engine, rows| {
         let index = fetched.index(engine)?;
-        Ok(briefing::quotable(fetched.source(engine, rows, &index), &request))
+        Ok(briefing::quotable(fetched.source(rows, &index), &request))
     });
     let embed = async |quote: Quote| {
         let vector = embedder.for_quote(call.cache_scope(), &quote.text).await;

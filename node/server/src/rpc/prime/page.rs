@@ -10,7 +10,7 @@ use waggle_recall::pipeline::{Request, Source};
 
 use crate::call::Call;
 use crate::error::CallError;
-use crate::rpc::query::{self, Fetched};
+use crate::rpc::query::Fetched;
 use crate::rpc::{lines, views};
 
 const OTHERS_CUT: &str =
@@ -32,8 +32,9 @@ pub(super) async fn handle(
 ) -> Result<PrimeReply, CallError> {
     call.read(move |engine, rows| {
         request.now = engine.now(rows);
-        let index = fetched.index(engine)?;
-        let source = fetched.source(engine, rows, &index);
+        // Its lines are memories, which an index has also if its oldest turns do not fit.
+        let index = engine.index(&fetched.cover)?;
+        let source = fetched.source(rows, &index);
         let mut page = page(source, &request, &asked);
         if asked.lists_failures {
             page.failures = briefing::recurring_failures(source, &request)
@@ -66,11 +67,7 @@ fn page(source: Source<'_>, request: &Request, asked: &PageRequest) -> PrimeRepl
         ..NodeHit::default()
     };
     let is_unknown = source.rows.project(&request.scope.project).is_none();
-    let warnings = [
-        (source.is_partial, query::INDEX_WARMING),
-        (is_unknown, "scope_unknown"),
-        (is_cut, OTHERS_CUT),
-    ];
+    let warnings = [(is_unknown, "scope_unknown"), (is_cut, OTHERS_CUT)];
     PrimeReply {
         nodes: page.lines.iter().chain(&page.others).map(node).collect(),
         retired: retired

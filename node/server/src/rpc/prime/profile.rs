@@ -23,7 +23,7 @@ pub(super) async fn handle(
     call.read(move |engine, rows| {
         request.now = engine.now(rows);
         let index = fetched.index(engine)?;
-        Ok(profile(fetched.source(engine, rows, &index), &request, budget_bytes))
+        Ok(profile(fetched.source(rows, &index), &request, budget_bytes))
     })
     .await
 }
@@ -36,7 +36,7 @@ pub(super) async fn messages(
     call.read(move |engine, rows| {
         request.now = engine.now(rows);
         let index = fetched.index(engine)?;
-        let (turns, omitted) = briefing::quotable_messages(fetched.source(engine, rows, &index), &request);
+        let (turns, omitted) = briefing::quotable_messages(fetched.source(rows, &index), &request);
         Ok(PrimeReply {
             messages: turns.into_iter().map(message_of).collect(),
             lines_omitted: omitted as u32,

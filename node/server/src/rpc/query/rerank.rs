@@ -19,11 +19,11 @@ pub(super) enum Reranking {
 pub(super) fn with_model(
     engine: &Engine,
     source: Source<'_>,
-    request: &Request,
+    queries: &[Request],
     reranking: Reranking,
     find: impl FnOnce(Source<'_>) -> Searched,
 ) -> (Searched, Option<String>) {
-    let is_wanted = reranking == Reranking::Wanted && !request.query.trim().is_empty();
+    let is_wanted = reranking == Reranking::Wanted && queries.iter().any(|query| !query.query.trim().is_empty());
     let (Some(reranker), true) = (engine.reranker.get(), is_wanted) else {
         return (find(source), None);
     };

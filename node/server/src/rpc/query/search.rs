@@ -8,8 +8,9 @@ use waggle_proto::wire::{self, QueryReply, QueryRequest};
 use waggle_recall::index::TenantIndex;
 use waggle_recall::pipeline::narrowing::{Narrowing, Writer};
 use waggle_recall::pipeline::phrases::{self, Phrases};
-use waggle_recall::pipeline::{self, Purpose};
+use waggle_recall::pipeline::{self, Purpose, Request};
 
+use super::Fetched;
 use super::rerank::{self, Reranking};
 use crate::call::Call;
 use crate::error::CallError;
@@ -34,35 +35,57 @@ pub(super) async fn handle(call: &Call, message: QueryRequest, reranking: Rerank
     if message.only_deletable {
         deleter = Some(WriteAccess::of(call).await?);
     }
-    let (mut request, fetched) = super::fetch(call, message, Purpose::Search).await?;
+    let wordings = super::wordings_of(&message, call.engine.clock.wall())?;
+    let mut question = wordings[0].clone();
+    let mut fetched = Fetched::of(call, &message, &question, Purpose::Search).await?;
+    let wordings = if lists_news && pipeline::news::asks_for_period(&question) {
+        vec![question.clone()]
+    } else {
+        wordings
+    };
+    let mut queries = fetched.embed(call, wordings, parses_query, Purpose::Search).await?;
     call.read(move |engine, rows| {
-        request.now = engine.now(rows);
+        question.now = engine.now(rows);
         let index = fetched.index(engine)?;
-        filters::check_equality(&index.read(), rows, &request.scope, &metadata, request.now)?;
-        let source = fetched.source(engine, rows, &index);
+        filters::check_equality(&index.read(), rows, &question.scope, &metadata, question.now)?;
+        let source = fetched.source(rows, &index);
 
-        // Limit it to a place, a writer or a quoted phrase.
-        let mut narrowing = Narrowing::of(source, &request, &place, writer);
-        let mut phrases = Phrases::None;
-        if parses_query {
-            phrases = phrases::narrow(source, &request, &mut narrowing);
+        // Limit each query to a place, a writer or a quoted phrase.
+        let narrowing = Narrowing::of(source, &question, &place, writer).map(Arc::new);
+        let mut phrases = Vec::new();
+        for query in &mut queries {
+            query.now = question.now;
+            query.narrowing.clone_from(&narrowing);
+            if parses_query {
+                phrases.push(phrases::narrow(source, query));
+            }
         }
-        request.narrowing = narrowing.map(Arc::new);
+        // A question that quotes a phrase wants the lines with that phrase, and its other wordings would add all sorts.
+        if queries[0].is_exact() {
+            queries.retain(Request::is_exact);
+            phrases.clear();
+        }
+        question.narrowing.clone_from(&queries[0].narrowing);
+        let request = question;
 
-        let (found, of_reranking) = rerank::with_model(engine, source, &request, reranking, |source| {
-            pipeline::search(source, &request)
+        let (found, of_reranking) = rerank::with_model(engine, source, &queries, reranking, |source| {
+            pipeline::search(source, &queries)
         });
         if lists_news && let Some(news) = pipeline::news::instead_of(source, &request, &found.recall) {
-            let warnings = fetched.warnings(&request, &news.recall, &index);
+            let warnings = fetched.warnings(&request, &news.recall);
             let mut listed = hits::of_news(engine, fetched.shard, rows, &request, news, warnings)?;
             name_groups(&index.read(), &mut listed);
             return Ok(listed);
         }
 
-        let mut warnings = fetched.warnings(&request, &found.recall, &index);
+        let mut warnings = fetched.warnings(&request, &found.recall);
         warnings.extend(of_reranking);
-        warnings.extend((phrases == Phrases::Missing).then(|| PHRASE_MISSING.to_owned()));
-        warnings.extend((phrases == Phrases::TooCommon).then(|| PHRASE_TOO_COMMON.to_owned()));
+        warnings.extend(phrases.contains(&Phrases::Missing).then(|| PHRASE_MISSING.to_owned()));
+        warnings.extend(
+            phrases
+                .contains(&Phrases::TooCommon)
+                .then(|| PHRASE_TOO_COMMON.to_owned()),
+        );
         let mut reply = hits::reply(engine, fetched.shard, rows, &request, found.recall, warnings)?;
         for (id, count) in found.similar {
             let is_it = |memory: &wire::Memory| memory.id == id.bytes();

@@ -48,6 +48,7 @@ pub(crate) async fn main() -> Result<()> {
     settle(&cluster, QUIET_SECONDS).await?;
     let staff = Arc::new(Staff::new(&cluster, corpus, &subject).await?);
     staff.load_indexes().await?;
+    staff.warm_briefings().await?;
     settle(&cluster, 2).await?;
     let costs = costs(&cluster, &staff).await?;
     let mut steps = Vec::new();

@@ -61,10 +61,19 @@ impl Size<'_> {
         Ok(body)
     }
 
-    /// The time until a question gets a complete result.
+    /// Whether a question is refused or cut short, because its indexes do not fit.
+    async fn is_too_large(&self, project: &str) -> Result<bool> {
+        match self.call("question", project, 1).await {
+            Ok(reply) => Ok(reply.contains("index_incomplete")),
+            Err(error) if error.to_string().contains("recall.index_bytes_max") => Ok(true),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The time until a question gets a complete result, or is refused.
     async fn load(&self, project: &str) -> Result<Duration> {
         let began = Instant::now();
-        while self.call("question", project, 0).await?.contains("index_warming") {
+        while crate::large::is_loading(&self.call("question", project, 0).await) {
             ensure!(began.elapsed() < WAIT_MAX, "the index is still loading");
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
@@ -167,7 +176,7 @@ impl Size<'_> {
             let projects = (0..2 * PROJECTS).map(|number| format!("p{}", number * 37 % PROJECTS));
             for project in projects.chain([String::new()]) {
                 times.push(self.load(&project).await?.as_micros() as u64);
-                incomplete += u32::from(self.call("question", &project, 1).await?.contains("index_incomplete"));
+                incomplete += u32::from(self.is_too_large(&project).await?);
             }
             anyhow::Ok(())
         };

@@ -1,5 +1,6 @@
 //! The people of a working day, their calls, and what a reply must have.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
@@ -10,7 +11,7 @@ use waggle_tests::cluster::Cluster;
 use waggle_tests::company::Caller;
 
 use crate::large::year::{SESSION_EPISODES, Subject, project_of};
-use crate::large::{Corpus, WAIT_MAX, label_of};
+use crate::large::{Corpus, WAIT_MAX, is_loading, label_of};
 
 /// One person's calls. In 250 days, 200 people store the year's 500,000 episodes and 50,000 notes.
 pub(super) const DAY: [(Call, u32); 6] = [
@@ -22,7 +23,7 @@ pub(super) const DAY: [(Call, u32); 6] = [
     (Call::Turn, 10),
 ];
 /// A reply with one of these has skipped work.
-const INCOMPLETE: [&str; 4] = ["index_warming", "index_incomplete", "lexical_only", "embedding_failed"];
+const INCOMPLETE: [&str; 2] = ["lexical_only", "embedding_failed"];
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Call {
@@ -93,13 +94,27 @@ impl Staff {
         let began = Instant::now();
         loop {
             let question = json!({"query": self.corpus.query(0)});
-            let reply = self.people[0].tool("query_graph", question).await?;
-            if !reply["warnings"].to_string().contains("index_warming") {
-                return Ok(());
+            let reply = self.people[0].tool("query_graph", question).await;
+            if !is_loading(&reply) {
+                return reply.map(drop);
             }
             ensure!(began.elapsed() < WAIT_MAX, "the indexes are still loading");
             tokio::time::sleep(Duration::from_millis(500)).await;
         }
+    }
+
+    /// A project's first briefing fills caches that last all day.
+    pub(super) async fn warm_briefings(&self) -> Result<()> {
+        let projects = BTreeSet::from_iter((0..self.sessions).map(|number| project_of(number, self.sessions)));
+        for project in projects {
+            read(
+                &self.people[0],
+                "prime_context",
+                json!({"project": format!("p{project}")}),
+            )
+            .await?;
+        }
+        Ok(())
     }
 
     pub(super) async fn make(&self, call: Call) -> Result<()> {

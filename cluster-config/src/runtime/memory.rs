@@ -1,8 +1,26 @@
-//! The memory that Linux's control groups allow this process.
+//! The memory that this process may use.
 
 use std::path::Path;
 
-pub(super) fn of_this_process() -> Option<u64> {
+/// Assumed where the system does not say, as on macOS.
+const ASSUMED_BYTES: u64 = 6 << 30;
+
+/// The machine's memory, or less if a control group limits it.
+pub fn usable() -> u64 {
+    let text = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
+    let total = text.lines().find_map(|line| {
+        line.strip_prefix("MemTotal:")?
+            .strip_suffix("kB")?
+            .trim()
+            .parse::<u64>()
+            .ok()
+    });
+    let machine = total.map_or(ASSUMED_BYTES, |kilobytes| kilobytes << 10);
+    of_control_group().map_or(machine, |limit| limit.min(machine))
+}
+
+/// What Linux's control groups allow.
+pub fn of_control_group() -> Option<u64> {
     let groups = std::fs::read_to_string("/proc/self/cgroup").ok()?;
     lowest(&groups, Path::new("/sys/fs/cgroup"))
 }
