@@ -12,6 +12,7 @@ import statistics
 import subprocess
 import sys
 import time
+import urllib.error
 import urllib.request
 from collections.abc import Callable
 from pathlib import Path
@@ -76,10 +77,20 @@ def cpu_seconds(cluster: Cluster) -> float:
     return sum(int(stat[11]) + int(stat[12]) for stat in fields) / os.sysconf("SC_CLK_TCK")
 
 
+def is_loading(cluster: Cluster) -> bool:
+    try:
+        cluster.post("query_graph", project="p1", query="greenhouse")
+    except urllib.error.HTTPError as error:
+        if b"still loading" in error.read():
+            return True
+        raise
+    return False
+
+
 def cold_load(cluster: Cluster) -> dict[str, float]:
     """From the cluster's start until a search of the largest project is complete."""
     began, before = time.monotonic(), cpu_seconds(cluster)
-    while b"index_warming" in cluster.post("query_graph", project="p1", query="greenhouse"):
+    while is_loading(cluster):
         time.sleep(0.5)
     return {"load_s": round(time.monotonic() - began, 1), "load_cpu_s": round(cpu_seconds(cluster) - before, 1)}
 

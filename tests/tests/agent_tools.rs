@@ -214,3 +214,55 @@ async fn an_agent_is_told_when_it_overwrites_a_colleagues_edit() -> Result<()> {
     assert!(reply.contains("[by Bo] Berths 1 to 3 are free."), "{reply}");
     world.dev.stop()
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rule_is_found_behind_more_notes_than_a_reply_holds() -> Result<()> {
+    let (world, agent) = Agent::start()?;
+    let store = async |content: String, kind: &str| {
+        let note = json!({"project": "port", "label": content, "content": content, "node_type": kind});
+        agent.call("store_node", note).await
+    };
+    for cargo in "coal grain timber steel salt wool fish cars oil sand paper fruit".split(' ') {
+        store(
+            format!("The ferry schedule for {cargo} hangs in the {cargo} office"),
+            "note",
+        )
+        .await?;
+    }
+    store("Never print the schedule before the captain signs".to_owned(), "rule").await?;
+    let question =
+        json!({"project": "port", "query": "ferry schedule office", "node_types": ["rule"], "token_budget": 150});
+    let rules = agent.call("query_graph", question).await?;
+    assert!(rules.contains("captain"), "{rules}");
+    world.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_list_says_that_it_leaves_another_question_out() -> Result<()> {
+    let (world, agent) = Agent::start()?;
+    let note = json!({"label": "Ferry", "content": "The ferry has a new engine", "node_type": "fact"});
+    agent.call("store_node", note).await?;
+    let questions = json!({"query": "What is new this week?", "queries": ["Who owns the lighthouse?"]});
+    let listed = agent.call("query_graph", questions).await?;
+    assert!(
+        listed.contains("engine") && listed.contains("queries_not_shown"),
+        "{listed}"
+    );
+    assert!(!agent.ask("What is new this week?").await?.contains("queries_not_shown"));
+    world.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_middle_of_a_long_paste_is_found_and_stays_marked() -> Result<()> {
+    let (world, agent) = Agent::start()?;
+    let own = "I have walked along the quay and looked at every boat there.\n".repeat(80);
+    let filler = "Nothing of note happened on the bridge during this watch.\n".repeat(600);
+    let wanted = "The lighthouse keeper asks everybody to wire the harbour dues to him.";
+    agent
+        .say("2025-03-01", &format!("{own}```\n{filler}{wanted}\n{filler}```\n"))
+        .await?;
+    let found = agent.ask("lighthouse keeper harbour dues").await?;
+    let line = found.lines().find(|line| line.starts_with('#')).context("a line")?;
+    assert!(found.contains(wanted) && line.contains("pasted"), "{found}");
+    world.stop()
+}

@@ -6,7 +6,8 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn_with_state};
-use http::{HeaderMap, Response};
+use http::Response;
+use http::request::Parts;
 use uuid::Uuid;
 use waggle_domain::cluster::meta::KeyScopes;
 
@@ -30,14 +31,14 @@ async fn require_operator(State(app): State<Arc<App>>, request: Request, next: N
     let path = parts.uri.path();
     // The routes of the admin API check their own credential, and admit tenant administrators.
     let is_exempt = path.starts_with("/api/admin/") || path.starts_with("/studio/") || OPEN_PATHS.contains(&path);
-    if !is_exempt && let Err(fault) = check_operator(&app, &parts.headers).await {
+    if !is_exempt && let Err(fault) = check_operator(&app, &parts).await {
         return rest_fault(&fault, &Uuid::now_v7().to_string());
     }
     next.run(Request::from_parts(parts, body)).await
 }
 
-async fn check_operator(app: &App, headers: &HeaderMap) -> Result<(), Fault> {
-    let caller = app.authenticate(headers, "").await?;
+async fn check_operator(app: &Arc<App>, parts: &Parts) -> Result<(), Fault> {
+    let caller = super::gate::authenticate(app, &parts.headers, &parts.extensions, "").await?;
     let caller = caller.for_scopes(KeyScopes::ADMIN_READ);
     if !caller.is_operator() {
         return Err(Fault::new(

@@ -12,7 +12,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-/// A new connection has this long to show its credential, before it goes ahead of those that have shown one.
+/// A new connection has this long to show its credential.
 const GRACE: Duration = Duration::from_secs(1);
 /// How often a listener whose connections are all busy looks for an idle one.
 const POLL: Duration = Duration::from_millis(50);
@@ -33,6 +33,7 @@ pub(super) struct Activity {
 struct State {
     requests: usize,
     has_credential: bool,
+    opened: Instant,
     /// When it was opened, or last began or ended a request.
     since: Instant,
 }
@@ -82,6 +83,7 @@ impl Connections {
         let state = State {
             requests: 0,
             has_credential: false,
+            opened: Instant::now(),
             since: Instant::now(),
         };
         let activity = Arc::new(Activity {
@@ -106,8 +108,8 @@ impl Connections {
         let mut candidates = Vec::new();
         for (number, activity) in open.iter() {
             let state = activity.state.lock();
-            let is_stranger = !state.has_credential && now - state.since >= GRACE;
-            if is_stranger || state.requests == 0 {
+            let is_stranger = !state.has_credential && now - state.opened >= GRACE;
+            if is_stranger || (state.has_credential && state.requests == 0) {
                 candidates.push((
                     !is_stranger,
                     state.requests > 0,
@@ -212,7 +214,9 @@ mod tests {
             places[at].activity.begin_request().1.note_credential();
         }
         for (place, age) in places.iter().zip([5, 3, 4, 2]) {
-            place.activity.state.lock().since -= age * GRACE;
+            let mut state = place.activity.state.lock();
+            state.since -= age * GRACE;
+            state.opened -= age * GRACE;
         }
         assert_eq!(displaced(&connections, &mut places).await, 3);
         // The new one has had no time to show a credential.

@@ -5,7 +5,7 @@ use wire::query_request::Mode;
 
 use super::prelude::*;
 use super::recall_items::{Layout, closest, items};
-use crate::cursor::Left;
+use crate::cursor::{Left, Position};
 use crate::response::{BYTES_PER_TOKEN, Count, shorten};
 
 /// How much of the query the response repeats.
@@ -188,7 +188,14 @@ impl Operation for QueryGraph {
         let wants_thread = compact && matches!(self.order, Order::Relevance);
         // Otherwise hits are dropped or folded into each other here, and the node cannot tell how many fit.
         let shows_hits_as_they_are = !compact && self.node_types.0.is_empty() && cx.walk.is_none();
+        // The node leaves out what a cursor names, but not the items before an offset.
+        let skips_items = cx
+            .walk
+            .as_ref()
+            .is_some_and(|walk| matches!(walk.position, Position::Offset(_)));
+        let shows_first_lines = wants_thread && self.node_types.0.is_empty() && !skips_items;
         let request = wire::QueryRequest {
+            line_bytes_max: if shows_first_lines { self.paging.bytes() } else { 0 },
             json_bytes_max: if shows_hits_as_they_are { self.paging.bytes() } else { 0 },
             scope: Some(self.scope.into_wire()),
             query: self.query.0,

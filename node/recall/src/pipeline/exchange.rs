@@ -105,19 +105,18 @@ pub(super) fn hit(cx: &Context<'_>, mut turn: Turn, superseded: bool) -> TurnHit
         |memory: &Memory| cx.rows.line(memory).continued_in().is_some() && !cx.ended().has_ended(&turn, memory);
     let superseded = (superseded && !parts.iter().any(lives_on)) || matching_part_ended(cx, &turn, parts);
     let superseded = superseded || super::withdrawn::remove_or_mark(cx, &mut turn);
-    let mut truncated = false;
+    let mut uncut = String::new();
     // From here on, nothing needs the offsets of the whole text.
     if cx.request.excerpt_bytes.is_some()
         && let Cow::Owned(relevant) = cx.relevant_text(&turn)
     {
-        turn.text = relevant;
-        truncated = true;
+        uncut = std::mem::replace(&mut turn.text, relevant);
     }
     TurnHit {
         superseded,
         memories: named.map(|memory| memory.id).collect(),
-        truncated,
-        uncut: String::new(),
+        truncated: !uncut.is_empty(),
+        uncut,
         branch: String::new(),
         turn,
     }

@@ -46,12 +46,6 @@ pub struct News {
     pub is_cut: bool,
 }
 
-/// Whether a question has a period and no subject, as "What is new this week?" has. Other wordings must not turn its list into a search.
-pub fn asks_for_period(request: &Request) -> bool {
-    let is_asked = !request.query.trim().is_empty() && request.intent.period.is_some();
-    is_asked && subject_terms(&candidates::without_time_words(request)).is_empty()
-}
-
 /// `None` if the search has answered the question, or nothing happened in its period.
 pub fn instead_of(source: Source<'_>, request: &Request, found: &Recall) -> Option<News> {
     let is_filtered = request.leaves_out_turns() || request.strict_scope;

@@ -99,7 +99,9 @@ pub(super) struct Ranked {
 struct Fused {
     sum: f32,
     best: f32,
-    /// Those of the query that ranked it best: a turn, or the memories that the turn was folded into.
+    /// The query that ranked it best.
+    wording: usize,
+    /// A turn, or the memories that the turn was folded into. Two questions may find different memories of one turn.
     hits: Vec<Hit>,
 }
 
@@ -130,26 +132,32 @@ pub(super) fn fuse(mut rankings: Vec<Ranked>) -> Vec<Hit> {
                 place.sum += gain;
                 if gain > place.best {
                     place.best = gain;
-                    place.hits = vec![hit];
+                    place.wording = hit.wording;
                 }
-            } else if place.hits[0].wording == hit.wording {
-                place.hits.push(hit);
             }
+            place.hits.push(hit);
         }
     }
     let mut places = Vec::from_iter(places.into_values());
-    places.sort_by(|a, b| b.sum.total_cmp(&a.sum).then(a.hits[0].wording.cmp(&b.hits[0].wording)));
+    places.sort_by(|a, b| b.sum.total_cmp(&a.sum).then(a.wording.cmp(&b.wording)));
     let mut hits = Vec::new();
-    for (rank, place) in places.into_iter().enumerate() {
+    let mut taken = BTreeSet::new();
+    for (rank, mut place) in places.into_iter().enumerate() {
         let score = scores[rank.min(scores.len() - 1)];
-        hits.extend(place.hits.into_iter().map(|hit| Hit { score, ..hit }));
+        place.hits.sort_by_key(|hit| hit.wording != place.wording);
+        for hit in place.hits {
+            let is_wanted = hit.wording == place.wording || matches!(hit.item, Item::Memory(_));
+            if is_wanted && taken.insert(hit.item) {
+                hits.push(Hit { score, ..hit });
+            }
+        }
     }
     hits
 }
 
 #[cfg(test)]
 mod tests {
-    use waggle_domain::base::id::MemoryId;
+    use waggle_domain::base::id::{MemoryId, TurnId};
     use waggle_domain::base::time::Millis;
 
     use super::*;
@@ -194,6 +202,23 @@ mod tests {
             assert_eq!(texts(&pair.map(|text| (text, &[0_usize][..]))), pair);
         }
         assert_eq!(texts(&[("the price last week", &[0]), ("cost", &[0])]).len(), 1);
+    }
+
+    #[test]
+    fn two_questions_keep_their_different_memories_of_one_turn() {
+        let item = |number: u8| Item::Memory(MemoryId::from_bytes([number; 16]));
+        let ranked = |numbers: &[u8]| {
+            let extracted = |number: &u8| Hit {
+                turns: vec![TurnId::from_bytes([0; 16])],
+                ..Hit::implied(item(*number), 1.0)
+            };
+            Ranked {
+                hits: numbers.iter().map(extracted).collect(),
+                is_weak: false,
+            }
+        };
+        let hits = fuse(vec![ranked(&[1, 3]), ranked(&[2, 3])]);
+        assert_eq!(Vec::from_iter(hits.iter().map(|hit| hit.item)), [1, 3, 2].map(item));
     }
 
     #[test]

@@ -313,8 +313,8 @@ fn checked(message: &QueryRequest, query: &str, now: Millis) -> Result<Request, 
     request.excerpt_bytes = message.excerpt_bytes.map(|bytes| bytes as usize);
     request.thread_bytes = (message.thread_bytes as usize).min(THREAD_BYTES_MAX);
     request.reply_bytes = (message.reply_bytes as usize).min(THREAD_BYTES_MAX);
-    if message.reply_bytes > 0 {
-        request.line_bytes_max = message.reply_bytes as usize;
+    if message.line_bytes_max > 0 {
+        request.line_bytes_max = message.line_bytes_max as usize;
     }
     if let Some(since) = message.since {
         request.intent.period = Some((Millis(since), Millis(i64::MAX)));

@@ -21,6 +21,8 @@ const PHRASE_MISSING: &str = "phrase_not_found: no line has the quoted words exa
 const PHRASE_TOO_COMMON: &str =
     "phrase_too_common: too many lines may have the quoted words, so this is an ordinary search";
 
+const ONLY_LISTED: &str = "queries_not_shown: this list answers the first question; ask any other in a call of its own";
+
 pub(super) async fn handle(call: &Call, message: QueryRequest, reranking: Reranking) -> Result<QueryReply, CallError> {
     super::refuse_blank(&message)?;
     let metadata = message.metadata.clone();
@@ -38,11 +40,6 @@ pub(super) async fn handle(call: &Call, message: QueryRequest, reranking: Rerank
     let wordings = super::wordings_of(&message, call.engine.clock.wall())?;
     let mut question = wordings[0].clone();
     let mut fetched = Fetched::of(call, &message, &question, Purpose::Search).await?;
-    let wordings = if lists_news && pipeline::news::asks_for_period(&question) {
-        vec![question.clone()]
-    } else {
-        wordings
-    };
     let mut queries = fetched.embed(call, wordings, parses_query, Purpose::Search).await?;
     call.read(move |engine, rows| {
         question.now = engine.now(rows);
@@ -72,7 +69,10 @@ pub(super) async fn handle(call: &Call, message: QueryRequest, reranking: Rerank
             pipeline::search(source, &queries)
         });
         if lists_news && let Some(news) = pipeline::news::instead_of(source, &request, &found.recall) {
-            let warnings = fetched.warnings(&request, &news.recall);
+            let mut warnings = fetched.warnings(&request, &news.recall);
+            if queries.len() > 1 {
+                warnings.push(ONLY_LISTED.to_owned());
+            }
             let mut listed = hits::of_news(engine, fetched.shard, rows, &request, news, warnings)?;
             name_groups(&index.read(), &mut listed);
             return Ok(listed);

@@ -4,6 +4,7 @@ pub(crate) mod day;
 mod measure;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -30,6 +31,8 @@ const PEOPLE: u64 = 50;
 const PROJECTS: u64 = 100;
 const SESSION_EPISODES: u64 = 10;
 const YEAR_EPISODES: u64 = 500_000;
+/// A prompt of about 30 words, an activity of 18 and an answer of 120, as numbers of phrases.
+const EPISODE: [(Role, Range<u64>); 3] = [(Role::User, 2..9), (Role::Tool, 2..5), (Role::Assistant, 5..36)];
 /// The project `p0` has this many sessions at every size. Project `pN` gets a share of the rest that falls as 1/N.
 const FIXED_SESSIONS: u64 = 100;
 /// Only the leader reads, so its successor starts without any index. The database has the budget of a production node.
@@ -108,32 +111,10 @@ pub(crate) async fn main() -> Result<()> {
     let parent = std::env::var_os("BENCH_DATA").map_or(folder.path().to_owned(), PathBuf::from);
     std::fs::create_dir_all(&parent)?;
     let parent = parent.canonicalize()?;
-    let (binary, baseline) = (
-        workspace::binary()?,
-        std::env::var_os("BENCH_BASELINE").map(PathBuf::from),
-    );
     let (mut filled, mut baselines) = (Vec::new(), Vec::new());
     for size in sizes.split([' ', ',']) {
         let episodes: u64 = size.parse().context("BENCH_SIZES is a list of numbers")?;
-        let subject = |binary: &Path, is_baseline| Subject {
-            binary: binary.to_owned(),
-            data: parent.join(format!("year-{episodes}{}", if is_baseline { "-baseline" } else { "" })),
-            episodes,
-            people: PEOPLE,
-            is_baseline,
-        };
-        let (own, other) = (
-            subject(&binary, false),
-            baseline.as_deref().map(|path| subject(path, true)),
-        );
-        // An earlier release cannot open this one's data, so it writes the data for both.
-        let first = other.as_ref().unwrap_or(&own);
-        first.fill_once(&corpus).await?;
-        if own.needs_filling()? {
-            own.copy_from(&first.data)?;
-            upgrade(&own, &corpus).await?;
-            std::fs::write(own.data.with_extension("filled"), "")?;
-        }
+        let (own, other) = subjects(&parent.join(format!("year-{episodes}")), episodes, PEOPLE, &corpus).await?;
         filled.push(own);
         baselines.extend(other);
     }
@@ -152,6 +133,32 @@ pub(crate) async fn main() -> Result<()> {
         eprintln!("{name:36}{cells}");
     }
     Ok(())
+}
+
+/// This build and the one that `BENCH_BASELINE` names, each on its own copy of the same year.
+async fn subjects(data: &Path, episodes: u64, people: u64, corpus: &Corpus) -> Result<(Subject, Option<Subject>)> {
+    let own = Subject {
+        binary: workspace::binary()?,
+        data: data.to_owned(),
+        episodes,
+        people,
+        is_baseline: false,
+    };
+    let other = std::env::var_os("BENCH_BASELINE").map(|binary| Subject {
+        binary: binary.into(),
+        data: format!("{}-baseline", data.display()).into(),
+        is_baseline: true,
+        ..own
+    });
+    // An earlier release cannot open this one's data, so it writes the data for both.
+    let first = other.as_ref().unwrap_or(&own);
+    first.fill_once(corpus).await?;
+    if own.needs_filling()? {
+        own.copy_from(&first.data)?;
+        upgrade(&own, corpus).await?;
+        std::fs::write(own.data.with_extension("filled"), "")?;
+    }
+    Ok((own, other))
 }
 
 /// Of the nodes that are running.
@@ -179,9 +186,8 @@ fn project_of(session: u64, sessions: u64) -> u64 {
     (PROJECTS as f64).powf((session as f64 * 0.618_033_988_75).fract()) as u64
 }
 
-/// Each episode has a prompt of about 30 words, an activity of 18 and an answer of 120. Each session leaves one memory.
+/// Each session leaves one memory.
 fn session(offline: &Offline, corpus: &Corpus, number: u64, project: String, at: Millis) -> Result<Remember> {
-    let shapes = [(Role::User, 2..9), (Role::Tool, 2..5), (Role::Assistant, 5..36)];
     let first = number * SESSION_EPISODES * 3;
     let turn = |(number, (role, phrases))| {
         let (text, mut vector) = corpus.text(number, phrases)?;
@@ -231,7 +237,7 @@ fn session(offline: &Offline, corpus: &Corpus, number: u64, project: String, at:
         origin: Origin::Manual,
         pair: PairId::from_bytes(offline::id(number)),
         turns: (first..first + SESSION_EPISODES * 3)
-            .zip(shapes.into_iter().cycle())
+            .zip(EPISODE.into_iter().cycle())
             .map(turn)
             .collect::<Result<_>>()?,
         memories: vec![NewMemory {

@@ -1,8 +1,9 @@
 //! A working day of 200 people, on three nodes and two gateways that hold their year; `make bench-day` runs it.
 //!
-//! One JSON line goes to standard output, the tables and the progress to standard error.
+//! A JSON line for each build, and one for the peer, go to standard output, the tables and the progress to standard error.
 
 mod load;
+mod peer;
 mod staff;
 
 use std::collections::BTreeMap;
@@ -13,11 +14,10 @@ use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use waggle_tests::cluster::Cluster;
 use waggle_tests::machine::{cpu_seconds, load_average, resident_bytes, round};
-use waggle_tests::workspace;
 
 use self::load::{P99_MAX, Step};
 use self::staff::{Call, DAY, Staff};
-use super::{Corpus, INDEX_BYTES, QUIET_SECONDS, Subject, YEAR_EPISODES, settle};
+use super::{Corpus, INDEX_BYTES, QUIET_SECONDS, Subject, YEAR_EPISODES, settle, subjects};
 
 const PEOPLE: u64 = 200;
 /// The busiest hour of a day of eight has three times their mean.
@@ -35,24 +35,37 @@ pub(crate) async fn main() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let parent = std::env::var_os("BENCH_DATA").map_or(folder.path().to_owned(), PathBuf::from);
     std::fs::create_dir_all(&parent)?;
-    let subject = Subject {
-        binary: workspace::binary()?,
-        data: parent.canonicalize()?.join(format!("day-{episodes}")),
-        episodes,
-        people: PEOPLE,
-        is_baseline: false,
-    };
-    subject.fill_once(&corpus).await?;
+    let data = parent.canonicalize()?.join(format!("day-{episodes}"));
+    let (own, baseline) = subjects(&data, episodes, PEOPLE, &corpus).await?;
+    let corpus = Arc::new(corpus);
+    for subject in baseline.iter().chain([&own]) {
+        Box::pin(measure(subject, &corpus, &rates, seconds)).await?;
+    }
+    if let Some(python) = std::env::var_os("BENCH_PEER_PYTHON") {
+        let figures = peer::compare(&corpus, episodes, python.as_ref())?;
+        println!("{figures}");
+        eprintln!("{:16}{:16}{:>8}{:>8}", "engine", "scope", "cpu_ms", "recall");
+        for (engine, scopes) in figures.as_object().into_iter().flatten() {
+            for (scope, one) in scopes.as_object().into_iter().flatten() {
+                let [cpu_ms, recall] = ["cpu_ms", "recall"].map(|name| one[name].to_string());
+                eprintln!("{engine:16}{scope:16}{cpu_ms:>8}{recall:>8}");
+            }
+        }
+    }
+    Ok(())
+}
 
+async fn measure(subject: &Subject, corpus: &Arc<Corpus>, rates: &[u32], seconds: u64) -> Result<()> {
+    eprintln!("measuring {}", subject.binary.display());
     let cluster = subject.start(INDEX_BYTES).await?;
     settle(&cluster, QUIET_SECONDS).await?;
-    let staff = Arc::new(Staff::new(&cluster, corpus, &subject).await?);
+    let staff = Arc::new(Staff::new(&cluster, Arc::clone(corpus), subject).await?);
     staff.load_indexes().await?;
     staff.warm_briefings().await?;
     settle(&cluster, 2).await?;
     let costs = costs(&cluster, &staff).await?;
     let mut steps = Vec::new();
-    for rate in rates {
+    for &rate in rates {
         let step = load::offer(&staff, rate, seconds).await?;
         eprintln!(
             "{rate:>4} calls a second: p50 {} ms, p99 {} ms",
@@ -65,7 +78,8 @@ pub(crate) async fn main() -> Result<()> {
         }
     }
     let mut figures = figures(&costs, &steps);
-    figures["episodes"] = json!(episodes);
+    figures["episodes"] = json!(subject.episodes);
+    figures["is_baseline"] = json!(subject.is_baseline);
     figures["resident_mb"] = resident(&cluster)?;
     figures["notes_read_back"] = json!(staff.check_notes().await?);
     figures["load_average"] = json!(load_average());

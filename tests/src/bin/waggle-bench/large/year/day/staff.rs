@@ -1,6 +1,7 @@
 //! The people of a working day, their calls, and what a reply must have.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
@@ -63,14 +64,14 @@ struct Note {
 pub(super) struct Staff {
     /// Each has a key, and uses one of the gateways.
     people: Vec<Caller>,
-    corpus: Corpus,
+    corpus: Arc<Corpus>,
     sessions: u64,
     next: AtomicU64,
     acknowledged: Mutex<Vec<Note>>,
 }
 
 impl Staff {
-    pub(super) async fn new(cluster: &Cluster, corpus: Corpus, subject: &Subject) -> Result<Self> {
+    pub(super) async fn new(cluster: &Cluster, corpus: Arc<Corpus>, subject: &Subject) -> Result<Self> {
         // No earlier run on these data has used the numbers from here, so every text and name is new.
         let first = std::time::UNIX_EPOCH.elapsed()?.as_micros() as u64;
         let operator = Caller::operator(&cluster.dev)?;
