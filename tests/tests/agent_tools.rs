@@ -224,14 +224,14 @@ async fn a_rule_is_found_behind_more_notes_than_a_reply_holds() -> Result<()> {
     };
     for cargo in "coal grain timber steel salt wool fish cars oil sand paper fruit".split(' ') {
         store(
-            format!("The ferry schedule for {cargo} hangs in the {cargo} office"),
+            format!("The ferry schedule for {cargo} hangs in the {cargo} office, to the left of the door that leads to the quay"),
             "note",
         )
         .await?;
     }
     store("Never print the schedule before the captain signs".to_owned(), "rule").await?;
     let question =
-        json!({"project": "port", "query": "ferry schedule office", "node_types": ["rule"], "token_budget": 150});
+        json!({"project": "port", "query": "ferry schedule office", "node_types": ["rule"], "token_budget": 200});
     let rules = agent.call("query_graph", question).await?;
     assert!(rules.contains("captain"), "{rules}");
     world.stop()

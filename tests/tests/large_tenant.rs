@@ -17,8 +17,8 @@ use waggle_tests::operator::Operator;
 use waggle_tests::server::Dev;
 use waggle_tests::site::eventually;
 
-/// More than the 50,000 that a recall waits for, and than fit into the smallest budget.
-const TURNS: u64 = 64_000;
+/// More than fit into the smallest budget.
+const TURNS: u64 = 96_000;
 
 /// Fills each project with so many turns. The turns are numbered through, and their text has the number.
 async fn fill(data: &Path, projects: &[(&str, u64)]) -> Result<()> {
@@ -144,6 +144,12 @@ async fn a_search_that_exceeds_the_budget_is_refused_with_the_remedy() -> Result
     assert_eq!(search(&client, PROJECT, 20_000 + TURNS - 1).await?, None);
     assert_eq!(search(&client, "", 5).await?, None);
     assert_eq!(search(&client, "team/small", 5).await?, Some(true));
+
+    let key = Operator::of_cluster(&dev)?
+        .run("key create --tenant-id dev --name reader --read team/small")
+        .await?;
+    let reader = Client::new(&dev.mcp_url, key["raw_api_key"].as_str().unwrap_or_default())?;
+    assert_eq!(search(&reader, "", 5).await?, Some(true));
 
     // A write and a deletion go on, and the deletion still finds the conversation in which its note was said.
     let said = "The wombat of the night shift is called Rufus";

@@ -86,6 +86,7 @@ pub(crate) struct Uploads {
     dir: PathBuf,
     key: [u8; 32],
     state: Mutex<State>,
+    stall_max: Duration,
 }
 
 /// An upload of which nobody but its request knows. It goes with the request, even when its caller went away.
@@ -131,6 +132,7 @@ impl Uploads {
             dir: dir.to_owned(),
             key: keyed_hash(cluster_secret, &[b"waggle upload v1"]),
             state: Mutex::default(),
+            stall_max: TRANSFER_STALL_MAX,
         })
     }
 
@@ -334,7 +336,7 @@ async fn stream(mut body: Body, coming: &mut Coming<'_>, mut cipher: Cipher) -> 
             "the upload made no progress for a minute; send it again",
         )
     };
-    while let Some(frame) = tokio::time::timeout(TRANSFER_STALL_MAX, body.frame())
+    while let Some(frame) = tokio::time::timeout(coming.uploads.stall_max, body.frame())
         .await
         .map_err(stalled)?
     {

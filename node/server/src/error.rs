@@ -99,6 +99,10 @@ impl CallError {
         &self.detail.message
     }
 
+    pub(crate) fn is_over_limit(&self) -> bool {
+        self.detail.code == "limit_exceeded"
+    }
+
     /// Whether the tenant has moved away.
     pub(crate) fn is_wrong_shard(&self) -> bool {
         self.detail.code == "wrong_shard"

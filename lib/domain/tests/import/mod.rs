@@ -13,6 +13,7 @@ use waggle_domain::apply::apply;
 use waggle_domain::base::id::{LinkId, MemoryId, Principal};
 use waggle_domain::base::kind::{Confidence, Origin, Relationship};
 use waggle_domain::base::time::{Millis, Stamp};
+use waggle_domain::graph::attributes::Annotated as _;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::record::{MemoryRecord, Record};
 use waggle_domain::query::export::{Export, ExportKinds, ExportScope};
@@ -296,7 +297,7 @@ fn a_record_that_breaks_a_rule_refuses_the_whole_import() {
         ("version", |r| r.memory.text_version = r.memory.version + 1),
         ("evidence", |r| r.memory.evidence_count = 0),
         ("observed_at", |r| r.memory.recorded_at = Millis(i64::MAX)),
-        ("tags", |r| r.memory.tags = vec![String::new(); 257]),
+        ("tags", |r| r.memory.set_stored_tags(vec![String::new(); 257])),
     ];
     for (expected, harm) in harms {
         let mut file = file.clone();

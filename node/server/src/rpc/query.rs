@@ -65,6 +65,8 @@ fn refuse_blank(message: &QueryRequest) -> Result<(), CallError> {
     Ok(())
 }
 
+const OWN_PROJECTS: &str = "own_projects: only the projects that this key's rules name were searched";
+
 /// What recall needs from outside the tenant's rows.
 #[derive(Clone)]
 pub(super) struct Fetched {
@@ -123,8 +125,15 @@ impl Fetched {
         if !engine.embedder.is_available() {
             warnings.push("lexical_only: no embedding model is loaded, words alone decide".to_owned());
         }
-        let cover = call.cover(Reach::of_search(&project_key)).await?;
-        engine.warm_in_time(&cover).await?;
+        let mut cover = call.cover(Reach::of_search(&project_key)).await?;
+        let mut warmed = engine.warm_in_time(&cover).await;
+        // A key for one small project must not be refused for the size of the others.
+        if cover.foreign > 0 && warmed.as_ref().is_err_and(CallError::is_over_limit) {
+            cover.parts.truncate(cover.parts.len() - cover.foreign);
+            warnings.push(OWN_PROJECTS.to_owned());
+            warmed = engine.warm_in_time(&cover).await;
+        }
+        warmed?;
         let earlier_work = match &call.rights.viewer.person {
             Some(person) if message.shows_warnings && purpose == Purpose::Search => {
                 let (person, key) = (person.clone(), request.scope.project_key());

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use waggle_domain::base::owner::PERSONAL;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
-use waggle_domain::governance::permissions::Permissions;
+use waggle_domain::governance::permissions::{Permissions, Right};
 use waggle_domain::governance::repositories::is_shared_name;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_recall::cache::{Home, Part};
@@ -47,6 +47,8 @@ pub(crate) struct Cover {
     pub(crate) is_divided: bool,
     /// Whether it has each project of a tenant that is divided.
     pub(crate) spans_tenant: bool,
+    /// How many of the last parts are projects outside the caller's rules, where at most single items are readable.
+    pub(crate) foreign: usize,
     /// See [`Engine::exact_scan_max`].
     pub(crate) exact_scan_max: usize,
 }
@@ -62,6 +64,7 @@ impl Cover {
             home: self.home.clone(),
             parts: vec![part.clone()],
             spans_tenant: false,
+            foreign: 0,
             ..*self
         };
         self.parts.iter().map(only).collect()
@@ -134,6 +137,7 @@ impl Engine {
     ) -> Cover {
         let is_divided = self.divides(rows);
         let mut spans_tenant = false;
+        let mut foreign = 0;
         let home = Home {
             shard,
             tenant: rows.tenant().clone(),
@@ -161,6 +165,11 @@ impl Engine {
                     spans_tenant = true;
                     projects.retain(|project| !permissions.is_some_and(|view| view.hides(&project.key)));
 
+                    let is_foreign = |project: &Occupied| {
+                        permissions.is_some_and(|view| !view.allows_project(Right::Read, &project.key))
+                    };
+                    projects.sort_by_cached_key(is_foreign);
+                    foreign = projects.iter().filter(|project| is_foreign(project)).count();
                     let part = |project: Occupied| (Part::Project(project.key), project.items);
                     projects.into_iter().map(part).collect()
                 }
@@ -171,6 +180,7 @@ impl Engine {
             parts,
             is_divided,
             spans_tenant,
+            foreign,
             exact_scan_max: self.exact_scan_max(rows),
         }
     }
