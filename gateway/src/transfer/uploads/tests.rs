@@ -22,7 +22,7 @@ async fn a_stalled_upload_ends_and_leaves_its_place() {
     uploads.stall_max = Duration::from_millis(10);
     let silent = Body::from_stream(futures::stream::pending::<io::Result<Vec<u8>>>());
     let ended = uploads.receive(&caller(), silent, Millis(1)).await;
-    assert!(ended.is_err_and(|fault| fault.message.contains("no progress")));
+    assert!(ended.is_err_and(|fault| fault.what.contains("no progress")));
     assert!(uploads.state.lock().coming.is_empty());
     std::fs::remove_dir_all(&dir).expect("remove the directory");
 }

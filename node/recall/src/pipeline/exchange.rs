@@ -105,18 +105,20 @@ pub(super) fn hit(cx: &Context<'_>, mut turn: Turn, superseded: bool) -> TurnHit
         |memory: &Memory| cx.rows.line(memory).continued_in().is_some() && !cx.ended().has_ended(&turn, memory);
     let superseded = (superseded && !parts.iter().any(lives_on)) || matching_part_ended(cx, &turn, parts);
     let superseded = superseded || super::withdrawn::remove_or_mark(cx, &mut turn);
-    let mut uncut = String::new();
+    let mut is_condensed = false;
     // From here on, nothing needs the offsets of the whole text.
     if cx.request.excerpt_bytes.is_some()
         && let Cow::Owned(relevant) = cx.relevant_text(&turn)
     {
-        uncut = std::mem::replace(&mut turn.text, relevant);
+        turn.text = relevant;
+        is_condensed = true;
     }
     TurnHit {
         superseded,
         memories: named.map(|memory| memory.id).collect(),
-        truncated: !uncut.is_empty(),
-        uncut,
+        truncated: is_condensed,
+        uncut: String::new(),
+        is_condensed,
         branch: String::new(),
         turn,
     }

@@ -6,6 +6,7 @@ use std::borrow::Cow;
 use waggle_domain::graph::transcript::Turn;
 
 use super::request::Context;
+use super::result::TurnHit;
 
 /// A shorter turn is read whole.
 const LONG_BYTES: usize = 16 * 1024;
@@ -18,6 +19,15 @@ const AROUND_BYTES: usize = 2 * 1024;
 /// Matches this near each other count together.
 const PASSAGE_BYTES: usize = 200;
 const GAP: &str = "\n…\n";
+
+impl TurnHit {
+    /// Whether the excerpt is from beyond the start of a very long turn. Nobody types that much, so the excerpt counts as pasted,
+    /// although the marks around the paste may not have been kept.
+    pub fn is_from_deep_in_long_turn(&self) -> bool {
+        let start = &self.uncut[..self.uncut.floor_char_boundary(START_BYTES)];
+        self.is_condensed && !start.contains(self.turn.text.trim_matches('…'))
+    }
+}
 
 impl Context<'_> {
     /// The text of a turn, or of a long one the start, the part around the best passage, and the end.

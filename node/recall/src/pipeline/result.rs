@@ -88,6 +88,8 @@ pub struct TurnHit {
     pub truncated: bool,
     /// What the excerpt was cut from; empty if the text is whole.
     pub uncut: String,
+    /// It is so long that only some parts of it were kept to cut from.
+    pub(super) is_condensed: bool,
     /// The branch on which its episode worked. It is set only for a hit's own turn, and for the first of a thread.
     pub branch: String,
     /// What matches in it was extracted into a memory that has ended.

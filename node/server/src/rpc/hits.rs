@@ -260,7 +260,7 @@ fn is_pasted(hit: &TurnHit) -> bool {
     } else {
         &hit.uncut
     };
-    message.contains('\n') && shows_pasted(message, &hit.turn.text)
+    hit.is_from_deep_in_long_turn() || (message.contains('\n') && shows_pasted(message, &hit.turn.text))
 }
 
 fn explained(hit: &Hit) -> HitExplain {
