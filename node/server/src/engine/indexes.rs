@@ -147,6 +147,15 @@ impl Engine {
         Ok(index)
     }
 
+    /// Whether a loaded index of the cover lacks its oldest conversations.
+    pub(crate) fn has_cut_index(&self, cover: &Cover) -> bool {
+        let mut loaded = cover
+            .parts
+            .iter()
+            .filter_map(|(part, _)| self.indexes.lookup(&cover.home, part));
+        loaded.any(|handle| handle.index.read().is_cut())
+    }
+
     /// The most vectors that a search in this tenant compares one by one. An index with more keeps its turns' vectors in files.
     ///
     /// The projects of a large tenant would otherwise each be small enough to keep theirs in RAM, and would take most of it together.

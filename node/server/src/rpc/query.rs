@@ -128,7 +128,7 @@ impl Fetched {
         let mut cover = call.cover(Reach::of_search(&project_key)).await?;
         let mut warmed = engine.warm_in_time(&cover).await;
         // A key for one small project must not be refused for the size of the others.
-        if cover.foreign > 0 && warmed.as_ref().is_err_and(CallError::is_over_limit) {
+        if cover.foreign > 0 && (warmed.as_ref().is_err_and(CallError::is_over_limit) || engine.has_cut_index(&cover)) {
             cover.parts.truncate(cover.parts.len() - cover.foreign);
             warnings.push(OWN_PROJECTS.to_owned());
             warmed = engine.warm_in_time(&cover).await;
