@@ -181,7 +181,11 @@ impl Engine {
             is_divided,
             spans_tenant,
             foreign,
-            exact_scan_max: self.exact_scan_max(rows),
+            exact_scan_max: if is_divided {
+                self.exact_scan_max(rows)
+            } else {
+                self.options.exact_scan_max
+            },
         }
     }
 }
