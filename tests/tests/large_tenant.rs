@@ -146,7 +146,7 @@ async fn a_search_that_exceeds_the_budget_is_refused_with_the_remedy() -> Result
     assert_eq!(search(&client, "team/small", 5).await?, Some(true));
 
     let key = Operator::of_cluster(&dev)?
-        .run("key create --tenant-id dev --name reader --read team/small")
+        .run("key create --tenant-id dev --name reader --transcripts team/small")
         .await?;
     let reader = Client::new(&dev.mcp_url, key["raw_api_key"].as_str().unwrap_or_default())?;
     assert_eq!(search(&reader, "", 5).await?, Some(true));
