@@ -8,6 +8,7 @@ set -euo pipefail
 text=${1:?name a text to draw the memories from: make bench-large DATA=locomo10.json}
 bin=$("$(dirname "$0")/dist.sh" -p waggle-tests --features tools --bin waggle --bin waggle-bench)
 if [ "${2:-}" = day ] && [ "${BENCH_PEER:-1}" != 0 ]; then
+    # shellcheck source=scripts/env.sh
     source "$(dirname "$0")/env.sh"
     python3 -m venv "$WAGGLE_CACHE/peer"
     "$WAGGLE_CACHE/peer/bin/pip" install --quiet --disable-pip-version-check qdrant-edge-py==0.10.0 >&2
