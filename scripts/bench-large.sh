@@ -3,7 +3,7 @@
 # BENCH_DATA keeps the filled tenants for later runs; a million memories take a quarter of an hour to fill.
 # With `year` or `day`, BENCH_BASELINE names the binary of an earlier release, which is measured in the same run.
 # With `day`, BENCH_EPISODES (500000) is the year's size, and each of BENCH_RATES is offered for BENCH_SECONDS (20).
-# BENCH_PEER=0 leaves out the comparison with Qdrant.
+# BENCH_PEER=0 leaves out the comparison with Qdrant, and BENCH_PEER=only all else.
 set -euo pipefail
 text=${1:?name a text to draw the memories from: make bench-large DATA=locomo10.json}
 bin=$("$(dirname "$0")/dist.sh" -p waggle-tests --features tools --bin waggle --bin waggle-bench)

@@ -22,6 +22,8 @@ DIMENSIONS = 384
 BATCH = 10_000
 HITS = 10
 CANDIDATES = 100
+# Qdrant's default, and as many as our index compares exactly.
+BEAMS = {"qdrant": None, "qdrant_ef_1000": 1000}
 
 
 @dataclass
@@ -61,26 +63,30 @@ def fill(folder: Path, bm25: Any) -> Any:
     return shard
 
 
-def request(question: Row, bm25: Any, *, in_project: bool, exact: bool) -> Any:
+def request(question: Row, bm25: Any, *, in_project: bool, params: Any) -> Any:
     condition = qdrant.FieldCondition("project", match=qdrant.MatchValue(question.project))
     scope = qdrant.Filter(must=[condition]) if in_project else None
     lanes = []
     for name, vector in (("meaning", question.vector), ("words", bm25.embed_query(question.text))):
         nearest = qdrant.Query.Nearest(vector, using=name)
-        lanes.append(qdrant.Prefetch(CANDIDATES, nearest, params=qdrant.SearchParams(exact=exact), filter=scope))
+        lanes.append(qdrant.Prefetch(CANDIDATES, nearest, params=params, filter=scope))
     return qdrant.QueryRequest(HITS, query=qdrant.Fusion.Dbsf(), prefetches=lanes)
 
 
-def measure(shard: Any, bm25: Any, questions: list[Row], *, in_project: bool) -> dict[str, float]:
-    def search(question: Row, *, exact: bool) -> set[int]:
-        return {hit.id for hit in shard.query(request(question, bm25, in_project=in_project, exact=exact))}
+def measure(shard: Any, bm25: Any, questions: list[Row], *, in_project: bool) -> dict[str, dict[str, float]]:
+    def search(params: Any) -> list[set[int]]:
+        requests = (request(question, bm25, in_project=in_project, params=params) for question in questions)
+        return [{hit.id for hit in shard.query(one)} for one in requests]
 
-    wanted = [search(question, exact=True) for question in questions]
-    before = time.process_time()
-    found = [search(question, exact=False) for question in questions]
-    cpu_ms = (time.process_time() - before) * 1000 / len(questions)
-    kept = sum(len(one & other) for one, other in zip(wanted, found, strict=True))
-    return {"cpu_ms": round(cpu_ms, 2), "recall": round(kept / sum(map(len, wanted)), 3)}
+    wanted = search(qdrant.SearchParams(exact=True))
+    figures = {}
+    for engine, beam in BEAMS.items():
+        before = time.process_time()
+        found = search(qdrant.SearchParams(hnsw_ef=beam))
+        cpu_ms = (time.process_time() - before) * 1000 / len(questions)
+        kept = sum(len(one & other) for one, other in zip(wanted, found, strict=True))
+        figures[engine] = {"cpu_ms": round(cpu_ms, 2), "recall": round(kept / sum(map(len, wanted)), 3)}
+    return figures
 
 
 def main() -> None:
@@ -90,10 +96,9 @@ def main() -> None:
     bm25 = qdrant.Bm25()
     shard = fill(folder, bm25)
     questions = list(rows(folder / "questions"))
-    figures = {
-        "tenant": measure(shard, bm25, questions, in_project=False),
-        "project": measure(shard, bm25, questions, in_project=True),
-    }
+    tenant = measure(shard, bm25, questions, in_project=False)
+    project = measure(shard, bm25, questions, in_project=True)
+    figures = {engine: {"tenant": tenant[engine], "project": project[engine]} for engine in BEAMS}
     shard.close()
     print(json.dumps(figures))
 

@@ -46,6 +46,17 @@ fn status_bytes(pid: u32, field: &str) -> Result<u64> {
     Ok(kilobytes * 1024)
 }
 
+/// What a process has sent to storage.
+pub fn written_bytes(pid: u32) -> Result<u64> {
+    let io = std::fs::read_to_string(format!("/proc/{pid}/io")).context("read what the server has written")?;
+    let bytes = io.lines().find_map(|line| line.strip_prefix("write_bytes: "));
+    Ok(bytes.context("find the written bytes")?.parse()?)
+}
+
+pub fn open_files(pid: u32) -> Result<usize> {
+    Ok(std::fs::read_dir(format!("/proc/{pid}/fd"))?.count())
+}
+
 /// The load averages as the kernel says them.
 pub fn load_average() -> String {
     let text = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();

@@ -1,6 +1,7 @@
 //! A year of fifty people's coding sessions in one tenant; `make bench-year` runs it. Texts and vectors are synthetic.
 
 pub(crate) mod day;
+mod erasure;
 mod measure;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -13,11 +13,11 @@ use std::sync::Arc;
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use waggle_tests::cluster::Cluster;
-use waggle_tests::machine::{cpu_seconds, load_average, resident_bytes, round};
+use waggle_tests::machine::{cpu_seconds, load_average, open_files, resident_bytes, round};
 
 use self::load::{P99_MAX, Step};
 use self::staff::{Call, DAY, Staff};
-use super::{Corpus, INDEX_BYTES, QUIET_SECONDS, Subject, YEAR_EPISODES, settle, subjects};
+use super::{Corpus, INDEX_BYTES, QUIET_SECONDS, Subject, YEAR_EPISODES, erasure, settle, subjects};
 
 const PEOPLE: u64 = 200;
 /// The busiest hour of a day of eight has three times their mean.
@@ -36,10 +36,12 @@ pub(crate) async fn main() -> Result<()> {
     let parent = std::env::var_os("BENCH_DATA").map_or(folder.path().to_owned(), PathBuf::from);
     std::fs::create_dir_all(&parent)?;
     let data = parent.canonicalize()?.join(format!("day-{episodes}"));
-    let (own, baseline) = subjects(&data, episodes, PEOPLE, &corpus).await?;
     let corpus = Arc::new(corpus);
-    for subject in baseline.iter().chain([&own]) {
-        Box::pin(measure(subject, &corpus, &rates, seconds)).await?;
+    if std::env::var_os("BENCH_PEER").is_none_or(|peer| peer != "only") {
+        let (own, baseline) = subjects(&data, episodes, PEOPLE, &corpus).await?;
+        for subject in baseline.iter().chain([&own]) {
+            Box::pin(measure(subject, &corpus, &rates, seconds)).await?;
+        }
     }
     if let Some(python) = std::env::var_os("BENCH_PEER_PYTHON") {
         let figures = peer::compare(&corpus, episodes, python.as_ref())?;
@@ -82,6 +84,15 @@ async fn measure(subject: &Subject, corpus: &Arc<Corpus>, rates: &[u32], seconds
     figures["is_baseline"] = json!(subject.is_baseline);
     figures["resident_mb"] = resident(&cluster)?;
     figures["notes_read_back"] = json!(staff.check_notes().await?);
+    figures["open_files"] = json!(open_files(cluster.pid(1)?)?);
+    // An erasure compacts what has changed since the previous one, so the first costs more.
+    eprintln!("erasing two conversations");
+    figures["erase_first"] = json!(erasure::time(&cluster, subject).await?);
+    for _ in 0..CALLS {
+        staff.make(Call::Turn).await?;
+    }
+    settle(&cluster, 2).await?;
+    figures["erase_later"] = json!(erasure::time(&cluster, subject).await?);
     figures["load_average"] = json!(load_average());
     println!("{figures}");
     for (name, value) in figures.as_object().into_iter().flatten() {

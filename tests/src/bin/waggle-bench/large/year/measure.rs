@@ -8,9 +8,8 @@ use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use waggle_tests::cluster::Cluster;
 use waggle_tests::machine::{disk_bytes, millis, quantile, resident_bytes};
-use waggle_tests::operator::Operator;
 
-use super::{INDEX_BYTES, PROJECTS, QUIET_SECONDS, SESSION_EPISODES, Subject, cpu_of, project_of, settle};
+use super::{INDEX_BYTES, PROJECTS, QUIET_SECONDS, Subject, cpu_of, settle};
 use crate::large::{Corpus, WAIT_MAX, idle};
 
 const CALLS: u64 = 100;
@@ -123,28 +122,9 @@ impl Size<'_> {
     /// Erases conversations of the middle of the year. An erasure compacts what has changed since the previous one, so
     /// episodes are stored between the two: next to each project in the order of keys, because a new leader would preload the project itself.
     async fn time_erasures(&mut self) -> Result<()> {
-        let (operator, sessions) = (
-            Operator::of(&self.cluster.dev)?,
-            self.subject.episodes / SESSION_EPISODES,
-        );
-        let mut present = (sessions / 2..sessions).step_by(97);
         for name in ["first", "later"] {
-            let erase = loop {
-                let number = present.next().context("earlier runs have erased the conversations")?;
-                let erase = format!(
-                    "erase --session session-{number} --project p{}",
-                    project_of(number, sessions)
-                );
-                if operator.run(&format!("{erase} --dry-run")).await?["turns"] != 0 {
-                    break erase;
-                }
-            };
-            let (began, before) = (Instant::now(), cpu_of(&self.cluster));
-            operator.run(&format!("{erase} --wait 3600")).await?;
-            let cpu = ((cpu_of(&self.cluster) - before) * 1_000.0).round();
-            self.figures.insert(format!("erase_{name}_cpu_ms"), json!(cpu));
-            self.figures
-                .insert(format!("erase_{name}_ms"), json!(millis(began.elapsed())));
+            let cost = super::erasure::time(&self.cluster, self.subject).await?;
+            self.figures.insert(format!("erase_{name}"), json!(cost));
             for project in (0..PROJECTS).filter(|_| name == "first") {
                 self.call("write", &format!("p{project}-small"), project).await?;
             }

@@ -53,7 +53,9 @@ pub(super) fn compare(corpus: &Corpus, episodes: u64, python: &Path) -> Result<V
         .stderr(Stdio::inherit())
         .output()?;
     ensure!(output.status.success(), "Qdrant's run has failed");
-    Ok(json!({"index": own, "qdrant": serde_json::from_slice::<Value>(&output.stdout)?}))
+    let mut figures: Value = serde_json::from_slice(&output.stdout)?;
+    figures["index"] = own;
+    Ok(figures)
 }
 
 fn questions(corpus: &Corpus, sessions: u64, folder: &Path) -> Result<Vec<Question>> {
