@@ -12,6 +12,7 @@ use crate::graph::link::{Link, Resolution};
 use crate::graph::memory::{ChangeReason, Memory};
 use crate::graph::metadata::CallerMetadata;
 use crate::graph::{chronology, speaker};
+use crate::state::curation::is_from_chat;
 use crate::state::tables::Form;
 
 /// Most memories of one slot that are compared with a new claim.
@@ -52,7 +53,7 @@ fn apply_stated_end(tx: &mut Transaction<'_>, memory: &Memory, end: &StatedEnd) 
     let mut made = Vec::new();
     for other in in_slot(tx, memory, end.slot) {
         if is_ended_by(&other, end) && !has_conflict(tx, memory.id, other.id) && is_open(&other, tx.now) {
-            if is_full(tx, memory) && !closes(tx, memory, &other) {
+            if (is_full(tx, memory) || !may_conflict(tx, memory, &other)) && !closes(tx, memory, &other) {
                 continue;
             }
             made.push(close(tx, memory, end, &other));
@@ -82,13 +83,14 @@ fn apply_later_end(tx: &mut Transaction<'_>, memory: &Memory) -> Option<LinkId> 
                 .find(|end| is_ended_by(memory, end))?
                 .clone();
             let at = last_asserted(tx, &other);
-            (at > said && !has_conflict(tx, memory.id, other.id)).then_some((at, other, end))
+            let has_effect = may_conflict(tx, memory, &other) || closes(tx, &other, memory);
+            (at > said && has_effect && !has_conflict(tx, memory.id, other.id)).then_some((at, other, end))
         })
         .min_by_key(|(at, other, _)| (*at, other.id))?;
     Some(close(tx, &later, &end, memory))
 }
 
-fn is_ended_by(memory: &Memory, end: &StatedEnd) -> bool {
+pub(super) fn is_ended_by(memory: &Memory, end: &StatedEnd) -> bool {
     let claims = &memory.statement.claims;
     claims
         .iter()
@@ -169,12 +171,7 @@ fn compare_claim(tx: &mut Transaction<'_>, memory: &Memory, claim: &Claim) -> Ve
     let others: Vec<(Memory, Claim)> = in_slot(tx, memory, claim.slot)
         .into_iter()
         .filter_map(|other| {
-            let against = other
-                .statement
-                .claims
-                .iter()
-                .find(|c| c.slot == claim.slot && opposes(claim, c))
-                .cloned()?;
+            let against = other.statement.claims.iter().find(|c| claim.opposes(c)).cloned()?;
             Some((other, against))
         })
         .collect();
@@ -197,6 +194,7 @@ fn compare_claim(tx: &mut Transaction<'_>, memory: &Memory, claim: &Claim) -> Ve
             continue;
         };
         if is_full(tx, memory)
+            || !may_conflict(tx, memory, other)
             || !periods_overlap(memory, other)
             || reopened(tx, memory, other, &mut made)
             || has_conflict(tx, memory.id, other.id)
@@ -241,7 +239,7 @@ pub(super) fn refresh_reasons(tx: &mut Transaction<'_>, id: MemoryId) {
 fn reason_between(source: &Memory, target: &Memory) -> String {
     let pairs = source.statement.claims.iter().filter_map(|claim| {
         let against = target.statement.claims.iter();
-        let mut opposed = against.filter(|c| c.slot == claim.slot && opposes(claim, c));
+        let mut opposed = against.filter(|c| claim.opposes(c));
         opposed.next().map(|against| reason_of(claim, against))
     });
     let mut pairs = pairs;
@@ -265,13 +263,9 @@ fn shown(claim: &Claim) -> String {
     }
 }
 
-/// Two claims of one slot exclude each other: different values, or the same value claimed and denied.
-pub(super) fn opposes(a: &Claim, b: &Claim) -> bool {
-    if a.value == b.value {
-        a.negated != b.negated
-    } else {
-        !a.negated && !b.negated
-    }
+/// From format 10, a remark in a chat opens no conflict with a note, whichever came first. It can still state the note's end.
+pub(super) fn may_conflict(tx: &Transaction<'_>, one: &Memory, other: &Memory) -> bool {
+    tx.format < FormatVersion::TENTH || is_from_chat(one) == is_from_chat(other)
 }
 
 /// Two stated periods that do not touch are two truths, not a contradiction.

@@ -14,7 +14,7 @@ use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Version};
 use crate::query::line::inferred;
 use crate::query::ownership::Act;
 use crate::state::command::UpdateMemory;
-use crate::state::curation::{is_curated, is_extracted};
+use crate::state::curation::{is_curated, is_extracted, is_from_chat};
 use crate::state::outcome::{Outcome, Rejection};
 use crate::state::tables::{Row, TenantKey};
 
@@ -90,6 +90,8 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
         confirm(tx, &mut new, &old);
     }
     super::lines::updated(tx, &old, &mut new, given);
+    // As a remark it opened no conflict with a note.
+    let becomes_note = tx.format >= FormatVersion::TENTH && is_from_chat(&old) && !is_from_chat(&new);
     tx.change_memory(&old, new, ChangeReason::Update);
     if !command.note.is_empty() {
         let note = command.note.clone();
@@ -102,7 +104,7 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
     if let Some(vector) = &command.vector {
         tx.set_vector(Item::Memory(old.id), vector);
     }
-    let conflicts = if command.statement.is_some() {
+    let conflicts = if command.statement.is_some() || becomes_note {
         conflicts::refresh_reasons(tx, old.id);
         conflicts::detect(tx, old.id)
     } else {

@@ -41,6 +41,18 @@ pub struct Claim {
     pub value_text: String,
 }
 
+impl Claim {
+    /// Two claims of one slot exclude each other: different values, or the same value claimed and denied.
+    pub fn opposes(&self, other: &Self) -> bool {
+        let excludes = if self.value == other.value {
+            self.negated != other.negated
+        } else {
+            !self.negated && !other.negated
+        };
+        self.slot == other.slot && excludes
+    }
+}
+
 /// A stated end of something ("no longer X", "from X to Y", "Y, not X"): current memories that claim it are closed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StatedEnd {

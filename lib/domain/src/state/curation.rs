@@ -122,6 +122,11 @@ pub fn is_extracted(memory: &Memory) -> bool {
     is_unedited(memory, Provenance::Extracted)
 }
 
+/// Whether only a conversation has it: the rules found it, and no curator or person has vouched for it.
+pub fn is_from_chat(memory: &Memory) -> bool {
+    is_extracted(memory) && !is_curated(memory)
+}
+
 /// Whether it is curated, and has not been said in these words since.
 pub fn is_only_curated(memory: &Memory) -> bool {
     is_curated(memory) && !is_extracted(memory)

@@ -5,6 +5,7 @@ use waggle_domain::base::kind::Kind;
 use crate::read::Sentence;
 use crate::read::list::list;
 use crate::read::words::is_in;
+use crate::text::{query_terms, word_terms};
 
 /// Words of a label that is not a slot name, and its bytes.
 const WORDS: usize = 8;
@@ -77,4 +78,63 @@ pub fn first_words(content: &str) -> String {
         out.extend(word.chars().take(BYTES_MAX / 4));
     }
     out.trim_end_matches(['.', ',', ';', ':', '!', '?']).to_owned()
+}
+
+/// Whether a label only repeats how a text starts. A client may have cut it, and put it on one line.
+pub fn label_starts_text(label: &str, text: &str) -> bool {
+    let plain = |text: &str| String::from_iter(text.split_whitespace()).to_lowercase();
+    plain(text).starts_with(&plain(label.trim_end_matches(['…', '.'])))
+}
+
+/// Whether an edit has made a label wrong. "Globex renewal" outlasts a new date, and "Pro plan 59 euros" no new price.
+pub fn label_is_outdated(label: &str, old: &str, new: &str) -> bool {
+    /// A shorter start of a text is taken for a title.
+    const STATEMENT_WORDS_MIN: usize = 3;
+    let is_negated = |text: &str| query_terms(text).analysis.negated;
+    let removed = &word_terms(old) - &word_terms(new);
+    if !word_terms(label).is_disjoint(&removed) || (is_negated(label) && is_negated(old) && !is_negated(new)) {
+        return true;
+    }
+    // "We deploy on Fridays" keeps all its words in "We do not deploy on Fridays".
+    let is_statement = label.split_whitespace().count() >= STATEMENT_WORDS_MIN && label_starts_text(label, old);
+    is_statement && !new.lines().any(|line| label_starts_text(label, line)) && !label_starts_text(label, new)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::label_is_outdated;
+
+    #[test]
+    fn an_edit_outdates_only_a_label_with_words_that_it_removed() {
+        for (label, old, new, is_outdated) in [
+            (
+                "Lease of the depot",
+                "It ends on the 3rd of May",
+                "It ends in June",
+                false,
+            ),
+            (
+                "Toll 4 euros",
+                "A crossing costs 4 euros",
+                "A crossing costs 5 euros",
+                true,
+            ),
+            ("No dogs aboard", "Dogs are not allowed", "Dogs are allowed", true),
+            (
+                "We sail on Fridays",
+                "We sail on Fridays",
+                "We do not sail on Fridays",
+                true,
+            ),
+            (
+                "Spring refit list",
+                "Spring refit list\n- hull",
+                "Urgent!\nSpring refit list\n- hull",
+                false,
+            ),
+            ("Berths", "Berths 1 and 2 are free", "Free berths: 3", false),
+        ] {
+            assert_eq!(label_is_outdated(label, old, new), is_outdated, "{label}");
+        }
+    }
 }

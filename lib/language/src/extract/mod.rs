@@ -26,7 +26,7 @@ use std::fmt;
 
 use collect::{Collected, Said};
 pub use english::is_mostly_english;
-pub use label::first_words;
+pub use label::{first_words, label_is_outdated, label_starts_text};
 pub(crate) use links::content_words;
 pub use own_output::mask_own_output;
 pub use remainder::unextracted_sentences;

@@ -3,14 +3,16 @@
 use std::collections::BTreeSet;
 
 use super::records::{Projects, Records};
-use crate::apply::conflicts::{conflict_link, has_conflict, in_slot, opposes, periods_overlap, reason_of};
+use crate::apply::conflicts::{
+    conflict_link, has_conflict, in_slot, is_ended_by, may_conflict, periods_overlap, reason_of,
+};
 use crate::apply::transaction::is_open;
 use crate::base::format::FormatVersion;
 use crate::base::id::{LinkId, MemoryId, Principal, derived_uuid};
 use crate::base::kind::{Modality, Relationship};
 use crate::base::time::Millis;
 use crate::federation::{Attributes, RecordKey, Value};
-use crate::graph::attributes::Annotated;
+use crate::graph::attributes::{Annotated, Provenance};
 use crate::graph::link::Link;
 use crate::graph::memory::Memory;
 use crate::graph::speaker;
@@ -53,7 +55,10 @@ impl Records<'_, '_> {
             .into_iter()
             .flat_map(|slot| in_slot(self.tx, &memory, slot))
             .filter(|other| {
-                periods_overlap(&memory, other) && disagreement(&memory, other).is_some() && is_unrelated(other)
+                periods_overlap(&memory, other)
+                    && (may_conflict(self.tx, &memory, other) || states_end_of(&memory, other))
+                    && disagreement(&memory, other).is_some()
+                    && is_unrelated(other)
             })
             .map(|other| other.id)
             .collect();
@@ -151,6 +156,13 @@ impl Records<'_, '_> {
     }
 }
 
+/// At one site, a person's stated change would have closed the note. Across sites it opens a conflict.
+fn states_end_of(remark: &Memory, note: &Memory) -> bool {
+    !remark.attributes.has(Provenance::Assistant)
+        && remark.statement.modality == Modality::Asserted
+        && remark.statement.ends.iter().any(|end| is_ended_by(note, end))
+}
+
 fn is_same_fact(a: &Memory, b: &Memory) -> bool {
     let is_trusted = a.statement.canonical.is_some() && a.rules_version.min(b.rules_version) >= TRUSTED_RULES_MIN;
     let start = |memory: &Memory| memory.valid_from_stated.then_some(memory.valid_from);
@@ -170,10 +182,7 @@ pub(super) fn disagreement(a: &Memory, b: &Memory) -> Option<String> {
             .ends
             .iter()
             .find(|end| (end.slot, end.value) == (against.slot, against.value) && !against.negated);
-        let opposed = a
-            .claims
-            .iter()
-            .find(|claim| both_meant && claim.slot == against.slot && opposes(claim, against));
+        let opposed = a.claims.iter().find(|claim| both_meant && claim.opposes(against));
         let ended = ended.map(|end| format!("'{}' is stated to have ended", end.value_text));
         ended.or_else(|| opposed.map(|claim| reason_of(claim, against)))
     })
