@@ -112,7 +112,7 @@ impl Caller {
         Err(Fault::new(
             "authorization_failed",
             format!(
-                "this {credential} lacks the scope {}; it has {}; use a {credential} that has it",
+                "this {credential} lacks the scope {}; it has {}; ask an administrator to do this, or for a {credential} that has the scope",
                 missing.words().join(" and "),
                 if self.scopes.words().is_empty() {
                     "none".to_owned()

@@ -3,6 +3,7 @@
 
 mod cut;
 mod fit;
+mod footer;
 mod plain;
 pub(crate) mod text;
 
@@ -17,6 +18,7 @@ use waggle_proto::wire;
 use crate::cursor::{Left, item_hash};
 
 pub(crate) use cut::shorten;
+pub(crate) use footer::{Extent, Group};
 
 /// Answers of tools without pages: what clients show without cutting.
 pub(crate) const UNPAGED_TOKENS_MAX: usize = 5_000;
@@ -187,10 +189,12 @@ pub(crate) struct Answer {
     pub(crate) is_best_effort: bool,
     /// The items are probably unrelated to the query.
     pub(crate) is_weak: bool,
-    /// The items are the changes of a period; goes into the cursor.
+    /// The items are a list with notes before conversations; goes into the cursor.
     pub(crate) is_news: bool,
-    /// An agent's lines are a list from the newest backwards, which `as_of` continues.
-    pub(crate) is_timeline: bool,
+    /// What the lines are a part of.
+    pub(crate) extent: Extent,
+    /// Those of which lines may be left out, the most important first.
+    pub(crate) groups: Vec<Group>,
     /// The last line for an agent.
     pub(crate) closing: String,
     /// Set if the operation has applied the budget itself: the memories that it shows.

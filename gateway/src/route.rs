@@ -43,6 +43,7 @@ use parking_lot::{Mutex, RwLock};
 use tokio::time::Instant;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
+use waggle_config::limits::REQUEST_ID_BYTES_MAX;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::NodeId;
 use waggle_proto::rests_on;
@@ -121,6 +122,16 @@ pub(crate) struct Call {
 }
 
 impl Call {
+    /// One of several writes of this call. Each has a request ID of its own, the same on every repetition.
+    pub(crate) fn part(&self, number: usize) -> Self {
+        let suffix = format!("/{number}");
+        let kept = self.request_id.floor_char_boundary(REQUEST_ID_BYTES_MAX - suffix.len());
+        Self {
+            request_id: format!("{}{suffix}", &self.request_id[..kept]),
+            ..self.clone()
+        }
+    }
+
     /// Creates a call that only the leader may serve.
     pub(crate) fn new(request_id: String, fingerprint: u64, deadline: Instant, writes: bool) -> Self {
         Self {

@@ -67,7 +67,7 @@ async fn lines_fill_the_budget_and_a_weak_result_is_short() -> Result<()> {
         .map(|line| &line[10..20])
         .collect();
     assert!(
-        (650..=800).contains(&some.len()) && days.is_sorted() && some.contains("more lines"),
+        (650..=800).contains(&some.len()) && days.is_sorted() && some.contains("best matches"),
         "{some}"
     );
     let weak = agent
@@ -189,30 +189,6 @@ async fn time_favours_hits_and_hides_none() -> Result<()> {
     let found = agent.ask("What am I allergic to?").await?;
     assert!(found.contains("bee") && !found.contains("outdated"), "{found}");
     world.stop()
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_agent_is_told_when_it_overwrites_a_colleagues_edit() -> Result<()> {
-    let (world, agent) = Agent::start()?;
-    let key = waggle_tests::operator::Operator::of(&world.dev)?
-        .run("key create --name Bo")
-        .await?;
-    let key = key["raw_api_key"].as_str().context("a key")?;
-    let colleague = Agent(Client::new(&world.dev.mcp_url, key)?.at("/mcp/agent")?);
-    let note = json!({"label": "Berths", "content": "Berth 1 is free.", "node_type": "note"});
-    let stored = agent.call("store_node", note).await?;
-    let edit = |content: &str| anyhow::Ok(json!({"node_id": handle(&stored, "Stored")?, "content": content}));
-    for content in ["Berths 1 and 2 are free.", "Berths 1 to 3 are free."] {
-        assert!(
-            !colleague
-                .call("update_node", edit(content)?)
-                .await?
-                .contains("overwrote")
-        );
-    }
-    let reply = agent.call("update_node", edit("Berth 1 is taken.")?).await?;
-    assert!(reply.contains("[by Bo] Berths 1 to 3 are free."), "{reply}");
-    world.dev.stop()
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -71,6 +71,7 @@ mod round_trips;
 mod scopes;
 mod several_nodes;
 mod standalone;
+mod state;
 mod stored_indexes;
 mod tenant_delete;
 mod tidy;

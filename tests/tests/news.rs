@@ -36,12 +36,13 @@ async fn a_period_lists_what_its_reader_may_see_with_an_import_as_one_line() -> 
     ] {
         let news = cara.agent("query_graph", question).await?;
         let lines = Vec::from_iter(news.lines().filter(|line| line.starts_with('#')));
-        let expected = ["imported or changed: 30, such as setting", "1 February", "18 January"];
+        let expected = ["setting", "1 February", "18 January"];
         assert_eq!(lines.len(), expected.len(), "{news}");
         for (line, words) in lines.iter().zip(expected) {
-            assert!(line.contains(words) && line.contains("by Ben"), "{news}");
+            assert!(line.contains(words), "{news}");
             assert_eq!(line.contains("outdated"), words == "18 January", "{news}");
         }
+        assert!(news.contains("1 of 30 sections"), "{news}");
     }
     let of_project = json!({"since": "2 days ago", "project": "sales"});
     assert!(!cara.agent("query_graph", of_project).await?.contains("imported"));
@@ -115,14 +116,14 @@ async fn members_learn_of_a_project_before_its_first_note() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn many_changes_are_one_line_whose_arguments_open_them() -> Result<()> {
+async fn many_changes_of_one_writer_leave_room_and_name_the_arguments_that_list_them() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let dev = Dev::start(folder.path())?;
     let operator = Caller::operator(&dev)?;
     let ben = operator.issue("Ben", json!({})).await?;
     let sync = operator.issue("sync", json!({"service": true})).await?;
     let note = ben.store("sales", "Hooli signed an expansion").await?;
-    for number in 100..112 {
+    for number in 100..160 {
         sync.store("support", &format!("Ticket {number} is open")).await?;
     }
     let person = sync.get("/api/me").await?["person"]["id"].clone();
@@ -130,18 +131,16 @@ async fn many_changes_are_one_line_whose_arguments_open_them() -> Result<()> {
     renewed.store("sales", "The export ran").await?;
 
     let news = ben.agent("query_graph", json!({"since": "1 day ago"})).await?;
-    assert!(
-        news.contains("Hooli") && news.contains("changed: 12,") && news.contains("`by`"),
-        "{news}"
-    );
+    assert!(news.contains("Hooli") && news.contains("The export ran"), "{news}");
+    assert!(news.contains(" of 60 notes"), "{news}");
     let arguments = news
         .lines()
         .find_map(|line| line.split_once("To list them: "))
         .map(|(_, json)| json);
-    let opened = ben
-        .agent("query_graph", serde_json::from_str(arguments.unwrap_or_default())?)
-        .await?;
-    assert_eq!(opened.matches("is open").count(), 12, "{opened}");
+    let arguments = arguments.unwrap_or_default().trim_end_matches(')');
+    let opened = ben.agent("query_graph", serde_json::from_str(arguments)?).await?;
+    assert!(opened.contains("Ticket 159") && opened.contains("60 notes"), "{opened}");
+    assert!(!opened.contains("Hooli") && !opened.contains("export"), "{opened}");
     for (writer, reader, shown, left_out) in [
         ("me", &ben, "Hooli", "export"),
         ("me", &sync, "export", "Hooli"),
@@ -163,7 +162,7 @@ async fn many_changes_are_one_line_whose_arguments_open_them() -> Result<()> {
             .flatten()
             .map(|item| item["count"].as_u64()),
     );
-    assert_eq!(counts, [None, Some(12), None], "{activity}");
+    assert_eq!(counts, [None, Some(60), None], "{activity}");
 
     // A line names the last editor, so a search by them finds it.
     let search = json!({"query": "Hooli expansion", "by": "sync"});

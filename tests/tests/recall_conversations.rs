@@ -26,8 +26,9 @@ async fn store_node_closes_what_it_supersedes() -> Result<()> {
         ensure!(new["superseded"] == json!([old["id"]]), "{new}");
     }
     let found = call(&client, "query_graph", json!({"query": "standup"})).await?;
-    let nodes = found["nodes"].to_string();
-    ensure!(nodes.contains("video call") && !nodes.contains("kitchen"), "{found}");
+    let nodes = found["nodes"].as_array().into_iter().flatten();
+    let contents = Vec::from_iter(nodes.map(|node| &node["content"]));
+    ensure!(contents == [&replacement["content"]], "{found}");
     world.stop()
 }
 

@@ -24,6 +24,9 @@ pub(crate) struct Memory {
     pub(crate) conflicts: Vec<Conflict>,
     pub(crate) project: String,
     pub(crate) shown_name: Option<String>,
+    pub(crate) finished_project: bool,
+    /// The label of the replaced memory in whose place a search shows it.
+    pub(crate) replaces: String,
     /// Of a document's section.
     pub(crate) source_name: String,
     pub(crate) superseded_by: String,
@@ -81,6 +84,7 @@ pub(crate) struct Turn {
     pub(crate) context: bool,
     pub(crate) project: String,
     pub(crate) shown_name: Option<String>,
+    pub(crate) finished_project: bool,
 }
 
 #[derive(Default, Deserialize)]

@@ -20,6 +20,7 @@ pub(crate) struct Field {
     pub(crate) description: String,
     pub(crate) visibility: Visibility,
     pub(super) keeps_empty: bool,
+    pub(super) ends_period: bool,
     pub(super) positions_page: bool,
     /// Nothing may be stored of it, not even as a part of the call's fingerprint.
     pub(super) is_secret: bool,
@@ -91,6 +92,7 @@ impl Field {
                 Visibility::Listed
             },
             keeps_empty: is_set("x-keep-empty"),
+            ends_period: is_set("x-period-end"),
             positions_page: is_set("x-page-position"),
             is_secret: is_set("x-secret"),
             schema,

@@ -67,11 +67,20 @@ impl NodeType {
         types.iter().copied().chain(others).map(Self::kind).collect()
     }
 
-    /// A filter's tags. Traps are few among the facts, so the node picks them where it can.
-    pub(crate) fn with_tag(types: &[Self], mut tags: Vec<String>) -> Vec<String> {
-        let trap = Category::Trap.tag().to_owned();
-        tags.extend((types == [Self::Trap] && !tags.contains(&trap)).then_some(trap));
-        tags
+    /// A search for only these types.
+    pub(crate) fn search(types: &[Self]) -> wire::QueryRequest {
+        let mut request = wire::QueryRequest::default();
+        for wanted in types {
+            match wanted {
+                Self::Stored(_) => request.kinds.push(wanted.kind()),
+                Self::Rule => {
+                    request.kinds.push(Self::Stored(Kind::Preference).kind());
+                    request.rules = true;
+                }
+                Self::Trap => request.traps = true,
+            }
+        }
+        request
     }
 
     pub(crate) fn admits(types: &[Self], memory: &wire::Memory) -> bool {
@@ -83,16 +92,5 @@ impl NodeType {
                 Self::Rule => is(Kind::Preference) || attributes.is(Category::Rule),
                 Self::Trap => attributes.is(Category::Trap),
             })
-    }
-
-    /// Drops the hits that only share a stored kind with a rule or a trap.
-    pub(crate) fn retain(types: &[Self], found: &mut wire::QueryReply) {
-        if types.iter().all(|wanted| matches!(wanted, Self::Stored(_))) {
-            return;
-        }
-        let is_other = |hit: &mut wire::NodeHit| hit.memory.as_ref().is_some_and(|memory| !Self::admits(types, memory));
-        for dropped in found.nodes.extract_if(.., is_other).filter_map(|hit| hit.memory) {
-            found.ranking.retain(|hit| hit.id != dropped.id);
-        }
     }
 }

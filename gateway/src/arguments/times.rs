@@ -36,6 +36,25 @@ pub(crate) fn parse(text: &str, now: Millis) -> Result<Millis, &'static str> {
         .ok_or(NOT_A_TIME)
 }
 
+/// The last moment of what a text names: "until 2026-07-28" includes that day, and "until last week" that week.
+pub(crate) fn parse_end(text: &str, now: Millis) -> Result<Millis, &'static str> {
+    let start = parse(text, now)?;
+    let lower = text.to_ascii_lowercase();
+    if start.0.rem_euclid(Millis::DAY) != 0 || lower.contains(':') {
+        return Ok(start);
+    }
+    let unit = match Vec::from_iter(lower.split_whitespace())[..] {
+        [.., "this" | "last", unit @ ("week" | "month" | "year")] => unit,
+        _ => "day",
+    };
+    let next = || {
+        let start = Offset::UTC.to_datetime(Timestamp::from_millisecond(start.0).ok()?);
+        let next = start.checked_add(span("1", unit)?).ok()?;
+        Some(TimeZone::UTC.to_timestamp(next).ok()?.as_millisecond())
+    };
+    next().map(|next| Millis(next - 1)).ok_or(NOT_A_TIME)
+}
+
 /// `03/04/2025`, `3.4.25` and the like.
 fn has_year_last(word: &str) -> bool {
     let parts: Vec<&str> = word.split(['/', '.', '-']).collect();
@@ -130,6 +149,21 @@ fn without_zone(words: &[&str]) -> Option<DateTime> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_end_includes_the_day_week_or_month_that_it_names() {
+        let now = parse("2026-07-29T10:20:30Z", Millis(0)).unwrap();
+        for (text, end) in [
+            ("2026-07-01", "2026-07-01T23:59:59.999Z"),
+            ("yesterday", "2026-07-28T23:59:59.999Z"),
+            ("last week", "2026-07-26T23:59:59.999Z"),
+            ("last month", "2026-06-30T23:59:59.999Z"),
+            ("2026-07-01T00:00:00Z", "2026-07-01T00:00:00Z"),
+            ("2 days ago", "2026-07-27T10:20:30Z"),
+        ] {
+            assert_eq!(parse_end(text, now), parse(end, now), "{text}");
+        }
+    }
 
     fn check(text: &str, expect: &str) {
         // A Wednesday.

@@ -7,6 +7,7 @@
 //! | `default` | Filled in when the field is absent. Booleans default to false |
 //! | `x-hidden` | Accepted, but left out of MCP tool schemas |
 //! | `x-keep-empty` | `""` is a value, not an absent field |
+//! | `x-period-end` | A time that names a day, a week or a month means its last moment |
 //! | `x-page-position` | May change between the pages of one listing |
 //! | `x-aliases` | Further spellings of enum values |
 

@@ -32,6 +32,12 @@ pub(crate) fn validate(fields: &[Field], given: &Arguments, now: Millis) -> Resu
     for field in fields {
         let name = &field.name;
         let value = match (given.get(name), &field.default) {
+            (Some(Value::String(text)), _)
+                if field.ends_period
+                    && let Ok(end) = times::parse_end(text, now) =>
+            {
+                end.0.into()
+            }
             (Some(value), _) => check(name, &field.kind, value, now)?,
             (None, Some(default)) => default.clone(),
             (None, None) if field.required => {

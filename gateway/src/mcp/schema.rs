@@ -157,7 +157,7 @@ mod tests {
             tokens[0] <= 4_600 && tokens[1] <= 1_500 && tokens[2] <= 2_800,
             "{tokens:?}"
         );
-        assert!(tool_list_bytes(ToolSet::Agent) < 4 * 1_700);
+        assert!(tool_list_bytes(ToolSet::Agent) < 4 * 1_800);
         assert_eq!(registry::tools().filter(|tool| tool.is_core).count(), 7);
     }
 

@@ -24,6 +24,8 @@ output! {
         learned_later?: bool,
         possibly_outdated?: bool,
         outside_period?: bool,
+        /// The label of the replaced memory that matched, and in whose place this one stands.
+        replaces?: String,
         explain?: Option<HitExplanation>,
     }
 
@@ -119,6 +121,7 @@ impl NodeHit {
             learned_later: hit.learned_later,
             possibly_outdated: hit.possibly_outdated,
             outside_period: hit.outside_period,
+            replaces: hit.replaces.clone(),
             explain: hit.explain.as_ref().map(Into::into),
         }
     }

@@ -11,6 +11,7 @@ use waggle_domain::governance::repositories::{ALL, THIS_SITE};
 use waggle_domain::graph::attributes::{Audience, Placement, Provenance};
 use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::state::curation::{PINNED, TAG};
+use waggle_language::extract::label_starts_text;
 use waggle_proto::wire;
 
 use super::{Names, Wording, role, time};
@@ -20,10 +21,14 @@ use crate::people::site_in;
 const FIRST_PERSON: [&str; 4] = ["i", "me", "my", "mine"];
 
 const CONFLICT: &str = "conflicts with ";
+/// The state of a memory that has the text of one of its versions.
+pub(crate) const EARLIER_VERSION: &str = "earlier";
+const ASSISTANT: &str = "assistant";
 const IN_FOLDER: &str = "in ";
 
 /// Tells a model what to do with lines that disagree.
 pub(crate) const PRECEDENCE: &str = "Where lines disagree, a pinned one holds, and otherwise the newer.";
+pub(crate) const PRECEDENCE_WITHOUT_PINS: &str = "Where lines disagree, the newer one holds.";
 
 /// Writes lines for one reader.
 pub(crate) struct Lines<'a> {
@@ -39,32 +44,16 @@ impl Lines<'_> {
         let was_said = memory.confidence != u32::from(Confidence::Explicit.number());
         let mut wording = Wording::of_memory(memory);
         // Whoever imported a project's source has not written it.
-        if attributes.source().is_some() && memory.editor.is_empty() && hit.imported == 0 {
+        if attributes.source().is_some() && memory.editor.is_empty() {
             wording.written_by.clear();
         }
         let mut marks = self.origin(&memory.origin_site, &memory.relaying_site, &wording);
         let is_for_team = attributes.audience("") == Audience::Team && !attributes.names_no_readers();
         marks.extend(self.scope_marks(memory.scope.as_ref(), is_for_team));
-        if hit.imported > 0 {
-            let what = match attributes.is_document() {
-                true => "Sections of documents that were imported or changed",
-                false => "Notes that were added or changed",
-            };
-            let mut text = format!(
-                "{what}: {}, such as {}",
-                hit.imported,
-                memory.label.trim_end_matches('.')
-            );
-            if let Some(since) = hit.folded_since.filter(|_| !self.names.is_for_end_user()) {
-                let writer = self.names.other(&memory.editor).unwrap_or_else(|| "me".to_owned());
-                let project = self.shown(memory.scope.as_ref().map_or("", |scope| &scope.project));
-                let arguments = serde_json::json!({"by": writer, "since": time(since), "project": project});
-                text += &format!(". To list them: {arguments}");
-            }
-            return line(&memory.id, memory.updated_at, &marks, &text);
-        }
         let quotes_assistant = wording.written_as == TAG && attributes.is_only_assistants();
-        marks.extend(quotes_assistant.then(|| "assistant".to_owned()));
+        if quotes_assistant {
+            mark_as_assistants(&mut marks);
+        }
         // A curator writes "the user" for whoever it quotes.
         if memory.speaker != memory.author && is_about_the_user(memory) && !wording.written_by.is_empty() {
             marks.extend(
@@ -87,11 +76,12 @@ impl Lines<'_> {
                 .page_status()
                 .map(|status| format!("status {}", as_mark(status))),
         );
-        marks.extend(memory.is_undated.then(|| "undated".to_owned()));
+        marks.extend(memory.is_undated.then(|| "undated and imported that day".to_owned()));
         let is_updated = memory.conflicts.iter().any(|conflict| conflict.updated_by_other);
         let state = match memory.state.as_str() {
             "closed" => Some("outdated"),
             "scheduled" => Some("scheduled"),
+            EARLIER_VERSION => Some("outdated, earlier version"),
             _ => (hit.possibly_outdated || is_updated).then_some("possibly outdated"),
         };
         marks.extend(state.map(str::to_owned));
@@ -102,14 +92,15 @@ impl Lines<'_> {
                 .map(|conflict| format!("{CONFLICT}{}", Handle::of(&conflict.with))),
         );
         marks.extend(hit.outside_period.then(|| "outside the period".to_owned()));
-        marks.extend((hit.similar > 0).then(|| format!("and {} similar", hit.similar)));
+        marks.extend((!hit.replaces.is_empty()).then(|| format!("replaces: {}", as_mark(&hit.replaces))));
         // A label that was given may be all that says what the content is about.
         let has_label = was_said
             || (attributes.has(Provenance::Extracted) && memory.editor.is_empty())
             || memory.has_old_label
+            || label_starts_text(&memory.label, &memory.content)
             || memory.content.to_lowercase().contains(&memory.label.to_lowercase());
         let keeps_lines = self.names.keeps_line_breaks && text.trim().contains('\n');
-        let text = if has_label || (keeps_lines && is_start_of(&memory.label, text)) {
+        let text = if has_label {
             text.to_owned()
         } else if keeps_lines && !attributes.is_document() {
             format!("{}:\n{text}", memory.label)
@@ -156,8 +147,12 @@ impl Lines<'_> {
         if let Some(scope) = hit.scope.as_ref().filter(|_| hit.names_group) {
             marks.push(format!("{IN_FOLDER}{}", as_group_mark(&scope.session_id)));
         }
+        let by_assistant = hit.role == u32::from(Role::Assistant.number());
+        if by_assistant {
+            mark_as_assistants(&mut marks);
+        }
         let flags = [
-            (!by_user, role(hit.role)),
+            (!by_user && !by_assistant, role(hit.role)),
             (hit.superseded, "outdated"),
             (hit.possibly_outdated && !hit.superseded, "possibly outdated"),
             (hit.outside_period, "outside the period"),
@@ -206,7 +201,7 @@ impl Lines<'_> {
     }
 
     /// A project's present name.
-    fn shown<'n>(&'n self, project: &'n str) -> &'n str {
+    pub(crate) fn shown<'n>(&'n self, project: &'n str) -> &'n str {
         let sharing = self.names.sharing.as_ref();
         sharing.map_or(project, |sharing| sharing.projects.shown(project))
     }
@@ -217,10 +212,11 @@ impl Lines<'_> {
         // This keeps an agent from repeating a line where colleagues read.
         let is_personal = person_of(&scope.project).is_some();
         let mut marks = Vec::from_iter(is_personal.then(|| "personal".to_owned()));
-        if let Some(sharing) = &self.names.sharing
-            && sharing.access(&scope.project) == Access::Restricted
-        {
-            marks.push("members only".to_owned());
+        if let Some(sharing) = &self.names.sharing {
+            let is_restricted = sharing.access(&scope.project) == Access::Restricted;
+            marks.extend(is_restricted.then(|| "members only".to_owned()));
+            let is_finished = sharing.projects.is_finished(&scope.project);
+            marks.extend(is_finished.then(|| "finished project".to_owned()));
         }
         let Some(call) = self.names.scope else { return marks };
         let project = if scope.project.is_empty() && is_for_team {
@@ -257,14 +253,25 @@ impl Lines<'_> {
             by = Some(by.map_or_else(|| format!("at {relay}"), |by| format!("{by} according to {relay}")));
         }
         let submitter = self.names.submitter(&wording.submitted_by, &wording.written_by);
-        let manner = (!wording.written_as.is_empty()).then(|| wording.written_as.to_owned());
-        self.weak
-            .then(|| "weak".to_owned())
-            .into_iter()
-            .chain(by)
-            .chain(manner)
-            .chain(submitter.map(|name| format!("submitted by {}", as_mark(&name))))
-            .collect()
+        let mut marks = Vec::from_iter(self.weak.then(|| "weak".to_owned()));
+        marks.extend(by);
+        match wording.written_as {
+            "" => {}
+            ASSISTANT => mark_as_assistants(&mut marks),
+            manner => marks.push(manner.to_owned()),
+        }
+        marks.extend(submitter.map(|name| format!("submitted by {}", as_mark(&name))));
+        marks
+    }
+}
+
+/// "by Ada, assistant" would read as Ada's words.
+fn mark_as_assistants(marks: &mut Vec<String>) {
+    match marks.iter_mut().find(|mark| mark.starts_with("by ")) {
+        Some(writer) if !writer.contains(" at ") && !writer.contains(" according to ") => {
+            *writer += &format!("'s {ASSISTANT}");
+        }
+        _ => marks.push(ASSISTANT.to_owned()),
     }
 }
 
@@ -359,12 +366,6 @@ fn line(id: &[u8], at: i64, marks: &[String], text: &str) -> String {
     let line = format!("{} {date} {marks} {text}", Handle::of(id));
     let words: Vec<&str> = line.split(is_separator).filter(|word| !word.is_empty()).collect();
     words.join(" ")
-}
-
-/// A label that a client has cut from a script has its commands on one line, where they would mean something else.
-fn is_start_of(label: &str, text: &str) -> bool {
-    let start = String::from_iter(label.trim_end_matches(['…', '.']).split_whitespace());
-    String::from_iter(text.split_whitespace()).starts_with(&start)
 }
 
 /// A section of one line follows its label on the same line.

@@ -282,6 +282,7 @@ async fn related(cx: &Context<'_>, scope: wire::Scope, query: &str) -> Result<(V
     let mut names = cx.names_of(&found.nodes, &[&found.turns], &[]).await;
     names.keeps_line_breaks = false;
     let layout = Layout {
+        whole_bytes: 0,
         order: Order::Relevance,
         compact: true,
     };
@@ -373,16 +374,15 @@ impl Operation for Search {
             }),
             // Replies and questions are dropped below.
             max_nodes: (4 * self.limit.0).clamp(HITS_MAX, NODES_MAX as u32),
-            kinds: NodeType::kinds(&self.node_types.0),
-            tags: NodeType::with_tag(&self.node_types.0, filter.tags),
+            tags: filter.tags,
             metadata: filter.metadata,
             conditions: filter.conditions,
             search: true,
             parses_query: true,
             shows_warnings: true,
-            ..Default::default()
+            ..NodeType::search(&self.node_types.0)
         };
-        let mut found = ask(
+        let found = ask(
             cx,
             &wire::QueryRequest {
                 query: self.query.0,
@@ -390,7 +390,6 @@ impl Operation for Search {
             },
         )
         .await?;
-        NodeType::retain(&self.node_types.0, &mut found);
         let result = |ranked: &wire::FusionHit| {
             if let Some(turn) = found.turns.iter().find(|turn| turn.turn_id == ranked.id) {
                 let is_statement =

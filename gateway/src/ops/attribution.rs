@@ -138,6 +138,7 @@ pub(super) async fn add(cx: &Context<'_>, answer: &mut Answer) {
 }
 
 /// Adds `shown_name` beside every `project` that has been renamed. Programs keep getting the name under which it is stored.
+/// A recalled item of a finished project gets `finished_project`.
 async fn add_shown_names(cx: &Context<'_>, answer: &mut Answer) {
     let mut names_project = false;
     each_object(answer, &mut |object| names_project |= object.contains_key("project"));
@@ -147,13 +148,16 @@ async fn add_shown_names(cx: &Context<'_>, answer: &mut Answer) {
     let Some(sharing) = cx.app.sharing.if_available(cx.app, &cx.caller.tenant).await else {
         return;
     };
-    if !sharing.projects.has_shown_names() {
-        return;
-    }
     each_object(answer, &mut |object| {
-        let project = object.get("project").and_then(Value::as_str);
-        if let Some(name) = project.and_then(|project| sharing.projects.shown_name(project)) {
+        let Some(project) = object.get("project").and_then(Value::as_str) else {
+            return;
+        };
+        let is_finished = cx.entry.is_context && sharing.projects.is_finished(project);
+        if let Some(name) = sharing.projects.shown_name(project) {
             object.insert("shown_name".to_owned(), name.into());
+        }
+        if is_finished {
+            object.insert("finished_project".to_owned(), true.into());
         }
     });
 }

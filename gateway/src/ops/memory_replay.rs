@@ -186,7 +186,16 @@ impl Operation for MemoryReplay {
                 threads = self::threads(cx, &found, self.paging.bytes() as usize).await?;
             }
             notes.extend(super::threads::note_on_gaps(&threads));
-            let mut reply = Reply::with_items(output, cx.unseen(lines(cx, found, threads).await));
+            let versions = Box::pin(super::versions::lines(cx, found.memory.as_ref())).await?;
+            let mut items = lines(cx, found, threads).await;
+            for (number, line) in (1..).zip(versions) {
+                let item = Item::new(list!(Replay.entries), ReplayEntry::default(), &line);
+                items.push(Item {
+                    sort_key: (i64::MAX, number),
+                    ..item.into_line(line)
+                });
+            }
+            let mut reply = Reply::with_items(output, cx.unseen(items));
             reply.answer.make_plain(&notes);
             reply.answer.closing = link;
             return Ok(reply);

@@ -1,5 +1,6 @@
 use std::collections::BTreeMap;
 
+use waggle_domain::graph::attributes::Placement;
 use waggle_language::passage::PassageFinder;
 
 use super::directory::{Directory, SharedProject};
@@ -70,6 +71,8 @@ output! {
 
     pub(super) struct SectionLine {
         node_id?: String,
+        /// For a line without a memory: the turn that it quotes.
+        turn_id?: String,
         text?: String,
         /// Who said it, if it is about another person than the caller.
         said_by?: String,
@@ -148,7 +151,9 @@ impl Operation for PrimeContext {
         }
         notes.extend(caller_note(cx));
         let rules = rules_of(&found);
-        notes.extend((rules.len() > 1).then(|| PRECEDENCE.to_owned()));
+        let has_pin = memories(&found).any(|(_, (_, memory))| attributes(memory).placement() == Placement::Pinned);
+        let precedence = if has_pin { PRECEDENCE } else { PRECEDENCE_WITHOUT_PINS };
+        notes.extend((rules.len() > 1).then(|| precedence.to_owned()));
         let names = cx.names_of(&found.nodes, &[&found.turns, &found.quotes], &[]).await;
         let items = match self.format {
             RecallFormat::Json => items(&found, &rules, &passages, &names),
@@ -220,6 +225,7 @@ enum Stage {
     /// The memories of those lines, and the turns.
     Sources,
     FurtherLines,
+    Chats,
 }
 
 impl Priority {
@@ -232,7 +238,9 @@ impl Priority {
 
     fn of(rank: usize, line: &wire::PrimeItem, rules: &[&[u8]]) -> Self {
         Self {
-            stage: if line.is_further {
+            stage: if line.is_last {
+                Stage::Chats
+            } else if line.is_further {
                 Stage::FurtherLines
             } else {
                 Stage::FirstLines
@@ -266,10 +274,7 @@ fn items(found: &wire::PrimeReply, rules: &[&[u8]], passages: &PassageFinder, na
         for (rank, line) in section.items.iter().enumerate() {
             let memory = by_id.get(line.memory_id.as_slice()).copied();
             let origin = memory.map(|(_, memory)| RemoteOrigin::new(&memory.origin_site, &memory.author));
-            let quote = found
-                .quotes
-                .iter()
-                .find(|quote| memory.is_none() && quote.text == line.text);
+            let quote = quote_of(found, line);
             let local = memory
                 .map(|(_, memory)| memory)
                 .filter(|memory| memory.origin_site.is_empty());
@@ -279,6 +284,7 @@ fn items(found: &wire::PrimeReply, rules: &[&[u8]], passages: &PassageFinder, na
                     .unwrap_or_default()
                     .to_owned(),
                 node_id: id(&line.memory_id),
+                turn_id: id(&line.turn_id),
                 text: line.text.clone(),
                 origin: origin.unwrap_or_default(),
                 wording: memory
@@ -318,6 +324,11 @@ fn items(found: &wire::PrimeReply, rules: &[&[u8]], passages: &PassageFinder, na
     in_order(ranked)
 }
 
+fn quote_of<'f>(found: &'f wire::PrimeReply, line: &wire::PrimeItem) -> Option<&'f wire::TurnHit> {
+    let is_its = |quote: &&wire::TurnHit| quote.turn_id == line.turn_id && quote.text == line.text;
+    found.quotes.iter().find(is_its)
+}
+
 /// False for the line of a conflict, which has words of two memories.
 fn has_lines(memory: &wire::Memory, line: &wire::PrimeItem) -> bool {
     if !memory.content.trim().contains('\n') {
@@ -343,11 +354,7 @@ pub(super) fn lines(found: &wire::PrimeReply, rules: &[&[u8]], names: &Names<'_>
             Some(lines.memory(hit, memory, &text))
         }
         Some((hit, memory)) => Some(lines.memory(hit, memory, &line.text)),
-        None => found
-            .quotes
-            .iter()
-            .find(|quote| quote.text == line.text)
-            .map(|quote| lines.turn(quote)),
+        None => quote_of(found, line).map(|quote| lines.turn(quote)),
     };
     let mut ranked = Vec::new();
     for (number, section) in found.sections.iter().enumerate() {

@@ -1,10 +1,14 @@
+use std::collections::BTreeSet;
+
 use waggle_config::limits::TOKEN_BUDGET_DEFAULT;
 use waggle_domain::governance::repositories::ALL;
 use waggle_language::passage::PassageFinder;
+use waggle_language::text::word_terms;
 use wire::query_request::Mode;
 
 use super::prelude::*;
 use super::recall_items::{Layout, closest, items};
+use super::totals::{self, Total};
 use crate::cursor::{Left, Position};
 use crate::response::{BYTES_PER_TOKEN, Count, shorten};
 
@@ -13,9 +17,6 @@ const ECHO_BYTES_MAX: usize = 200;
 
 /// The part of a text's budget that shows what came of the best hit.
 const THREAD_ONE_IN: u32 = 3;
-const FOLDED: &str =
-    "[and N similar] stands for older notes that differ only in their numbers; a larger token_budget lists them";
-const HOW_TO_LIST: &str = "`since` without a query lists a period's changes, and `by` names one writer, or me";
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct QueryGraph {
@@ -27,10 +28,13 @@ pub(super) struct QueryGraph {
     /// Shows the best hits by when they were said
     #[schemars(extend("x-hidden" = true))]
     order: Order,
-    /// The period starts then. With a blank query, lists what is new
+    /// Only from then on
     #[schemars(extend("x-hidden" = true))]
     since: Option<Time>,
-    /// Only this channel, meeting, folder or page. With a blank query, lists it
+    /// Only up to and including then
+    #[schemars(extend("x-hidden" = true, "x-period-end" = true))]
+    until: Option<Time>,
+    /// Only this channel, meeting, folder or page
     #[serde(rename = "in")]
     #[schemars(extend("x-hidden" = true))]
     place: ScopePart,
@@ -115,6 +119,10 @@ output! {
         hint?: String,
         /// Even the best hits are probably unrelated to the query.
         weak?: bool,
+        /// The names in the query that nothing readable in its scope mentions.
+        unknown_names?: Vec<String>,
+        /// For a list or a quoted phrase: all that it has, also beyond `max_nodes`.
+        total?: Option<Total>,
         explain?: Option<RecallExplanation>,
         read_at?: String,
         /// Tells a model that the hits are records.
@@ -175,25 +183,19 @@ impl Operation for QueryGraph {
         }
         let writer = Box::pin(super::writer::named(cx, &self.by.0)).await?;
         let is_narrowed = writer.is_some() || !self.place.0.trim().is_empty();
-        let is_list = !self.node_types.0.is_empty() || !self.tags.0.is_empty() || self.since.is_some() || is_narrowed;
-        if self.query.0.trim().is_empty() && !is_list {
-            return Err(Fault::validation(
-                "query",
-                "field 'query' is blank; ask something, or give node_types or tags",
-            ));
-        }
+        self.check(is_narrowed || cx.names_project || !cx.scope.project.is_empty())?;
         let (mode, retrieval_mode) = self.retrieval_mode.names();
         let (queries, compact) = (self.all_queries()?, self.format == RecallFormat::Text);
         let is_news = cx.walk.as_ref().map(|walk| walk.is_news);
         let wants_thread = compact && matches!(self.order, Order::Relevance);
-        // Otherwise hits are dropped or folded into each other here, and the node cannot tell how many fit.
-        let shows_hits_as_they_are = !compact && self.node_types.0.is_empty() && cx.walk.is_none();
+        // Otherwise hits are folded into each other or skipped here, and the node cannot tell how many fit.
+        let shows_hits_as_they_are = !compact && cx.walk.is_none();
         // The node leaves out what a cursor names, but not the items before an offset.
         let skips_items = cx
             .walk
             .as_ref()
             .is_some_and(|walk| matches!(walk.position, Position::Offset(_)));
-        let shows_first_lines = wants_thread && self.node_types.0.is_empty() && !skips_items;
+        let shows_first_lines = wants_thread && !skips_items;
         let request = wire::QueryRequest {
             line_bytes_max: if shows_first_lines { self.paging.bytes() } else { 0 },
             json_bytes_max: if shows_hits_as_they_are { self.paging.bytes() } else { 0 },
@@ -207,8 +209,7 @@ impl Operation for QueryGraph {
             include_invalidated: self.include_invalidated,
             as_of: self.as_of.map(|at| at.0),
             known_at: self.known_at.map(|at| at.0),
-            kinds: NodeType::kinds(&self.node_types.0),
-            tags: NodeType::with_tag(&self.node_types.0, self.tags.into_strings()),
+            tags: self.tags.into_strings(),
             strict_scope: self.strict_scope,
             explain: self.explain,
             shows_warnings: true,
@@ -221,9 +222,10 @@ impl Operation for QueryGraph {
             },
             reply_bytes: if wants_thread { self.paging.bytes() } else { 0 },
             parses_query: true,
-            // Whoever names a budget or an order wants the whole series.
-            folds_repeats: wants_thread && self.paging.bytes() as usize == BYTES_PER_TOKEN * TOKEN_BUDGET_DEFAULT,
+            // Whoever names a larger budget or an order wants the whole series.
+            folds_repeats: wants_thread && self.paging.bytes() as usize <= BYTES_PER_TOKEN * TOKEN_BUDGET_DEFAULT,
             since: self.since.map(|at| at.0),
+            until: self.until.map(|at| at.0),
             place: self.place.0,
             writer,
             lists_news: is_news != Some(false),
@@ -235,25 +237,30 @@ impl Operation for QueryGraph {
                 .filter(|walk| !walk.is_news)
                 .map(|walk| walk.position.shown().to_vec())
                 .unwrap_or_default(),
-            ..Default::default()
+            ..NodeType::search(&self.node_types.0)
         };
         let mut found = ask(cx, &request).await?;
-        NodeType::retain(&self.node_types.0, &mut found);
-        let has_period = found
-            .interpreted
-            .as_ref()
-            .is_some_and(|read| read.period_from.or(read.period_to).is_some());
-        let mut names_arguments = has_period && !found.is_news && !is_narrowed;
+        let mut lists_work = false;
         if !is_narrowed && let Some(listed) = Box::pin(super::work_of::find(cx, &request, &found)).await? {
             found = listed;
-            names_arguments = true;
+            lists_work = true;
         }
+        let names = match self.format {
+            RecallFormat::Json if found.unknown_names.is_empty() => None,
+            _ => Some(cx.names_in(&found).await),
+        };
+        let unknown_names = names
+            .as_ref()
+            .map(|names| unknown_names(&found, names))
+            .unwrap_or_default();
         let mut output = Recall {
             query: shorten(&request.query, ECHO_BYTES_MAX).0,
             retrieval_mode,
             interpreted: found.interpreted.clone().map(Into::into).unwrap_or_default(),
             total_nodes_in_graph: found.total_in_scope,
             weak: found.weak,
+            unknown_names,
+            total: found.total.filter(|_| cx.walk.is_none()).map(Into::into),
             warnings: found.warnings.clone(),
             explain: found.explain.clone().map(Into::into),
             read_at: cx.read_at(found.read_at.as_ref()),
@@ -271,22 +278,22 @@ impl Operation for QueryGraph {
             output.hint.clone_from(&found.hint);
         }
         let passages = PassageFinder::new(&queries.join(" "));
-        let names = match self.format {
-            RecallFormat::Text => Some(cx.names_in(&found).await),
-            RecallFormat::Json => None,
-        };
-        let reader = names.as_ref();
+        let reader = names.as_ref().filter(|_| compact);
         let hint = if compact {
             agent_hint(&mut found)
         } else {
             output.hint.clone()
         };
         let mut notes = [output.warnings.as_slice(), &[hint]].concat();
-        names_arguments &= cx.caller.identity.end_user.is_none();
-        notes.extend(names_arguments.then(|| HOW_TO_LIST.to_owned()));
+        notes.extend(
+            output
+                .unknown_names
+                .iter()
+                .map(|name| format!("No line mentions {name}")),
+        );
         let has_one_project =
             !cx.scope.project.is_empty() && !cx.call.is_for_team && cx.caller.identity.end_user.is_none();
-        let is_unanswered = found.weak || !found.empty_reason.is_empty();
+        let is_unanswered = found.weak || !found.empty_reason.is_empty() || !output.unknown_names.is_empty();
         if compact && has_one_project && is_unanswered && !found.hint.contains(ALL) {
             let which = if cx.names_project { "this" } else { "this connection's" };
             notes.push(format!(
@@ -294,7 +301,6 @@ impl Operation for QueryGraph {
             ));
         }
         notes.extend(super::threads::note_on_gaps(&found.threads));
-        notes.extend(found.nodes.iter().any(|hit| hit.similar > 0).then(|| FOLDED.to_owned()));
         let mut items = cx.unseen(items(
             &found,
             &passages,
@@ -302,6 +308,7 @@ impl Operation for QueryGraph {
             Layout {
                 order: self.order,
                 compact,
+                whole_bytes: self.paging.bytes() as usize,
             },
         ));
         items.extend(closest(&found, &passages, reader));
@@ -319,9 +326,6 @@ impl Operation for QueryGraph {
         reply.answer.passages = passages;
         reply.answer.is_weak = found.weak;
         reply.answer.is_news = found.is_news;
-        // News have notes before conversations, so they follow the time only if they are all of one kind.
-        let is_by_time = !found.is_news || found.nodes.is_empty() || found.turns.is_empty();
-        reply.answer.is_timeline = request.query.trim().is_empty() && is_by_time;
         reply.answer.more = (compact && found.more) || found.memories_beyond + found.turns_beyond > 0;
         reply.answer.beyond = Left {
             nodes: u16::try_from(found.memories_beyond).unwrap_or(u16::MAX),
@@ -329,7 +333,9 @@ impl Operation for QueryGraph {
         };
         reply.answer.counts_as_use = found.closest.is_empty();
         reply.answer.is_best_effort = !found.closest.is_empty();
-        if reader.is_some() {
+        if let Some(names) = reader {
+            reply.answer.extent = totals::extent(&found, lists_work, cx.walk.is_some());
+            reply.answer.groups = totals::groups(&found, names);
             reply.answer.make_plain(&notes);
         }
         Ok(reply)
@@ -337,6 +343,25 @@ impl Operation for QueryGraph {
 }
 
 impl QueryGraph {
+    /// `has_scope`: it names a project, a place or a writer.
+    fn check(&self, has_scope: bool) -> Result<(), Fault> {
+        let has_period = self.since.or(self.until).is_some();
+        let is_list = has_scope || has_period || !self.node_types.0.is_empty() || !self.tags.0.is_empty();
+        if self.query.0.trim().is_empty() && !is_list {
+            let what = "field 'query' is blank; ask something, or give a project, since, until, by or in to get a list";
+            return Err(Fault::validation("query", what));
+        }
+        if let Some((since, until)) = self.since.zip(self.until).filter(|(since, until)| until.0 < since.0) {
+            let what = format!(
+                "field 'until' is {}, before since {}; swap them",
+                until.millis(),
+                since.millis()
+            );
+            return Err(Fault::validation("until", what));
+        }
+        Ok(())
+    }
+
     fn all_queries(&self) -> Result<Vec<String>, Fault> {
         let mut all = vec![self.query.0.clone()];
         for query in self.queries.iter().flat_map(|list| &list.0) {
@@ -362,6 +387,30 @@ pub(super) async fn ask(cx: &Context<'_>, request: &wire::QueryRequest) -> Resul
         ..request.clone()
     };
     cx.send_read(attempt).await
+}
+
+/// The node knows the texts. A line also names its writer, its project, its agent and its channel.
+fn unknown_names(found: &wire::QueryReply, names: &Names<'_>) -> Vec<String> {
+    if found.unknown_names.is_empty() {
+        return Vec::new();
+    }
+    let lines = Lines { names, weak: false };
+    let mut origins = Vec::new();
+    for memory in found.nodes.iter().flat_map(|hit| &hit.memory) {
+        origins.extend([(&memory.author, &memory.scope), (&memory.editor, &memory.scope)]);
+    }
+    origins.extend(found.turns.iter().map(|turn| (&turn.author, &turn.scope)));
+    let mut named = BTreeSet::new();
+    for (author, scope) in origins {
+        named.extend(names.person(author).map(|person| person.name));
+        if let Some(scope) = scope {
+            named.extend([lines.shown(&scope.project), &scope.agent_id, &scope.session_id].map(str::to_owned));
+        }
+    }
+    let named = word_terms(&Vec::from_iter(named).join(" "));
+    let mut unknown = found.unknown_names.clone();
+    unknown.retain(|name| !word_terms(name).is_subset(&named));
+    unknown
 }
 
 /// A model reads no fields, so the hint has the reason. Its lines have dates, so one remark replaces their marks.

@@ -14,6 +14,34 @@ pub(super) struct Layout {
     pub(super) order: Order,
     /// A turn stands for the memories that were extracted from it, also where it does not show their words.
     pub(super) compact: bool,
+    /// The budget within which the best note is shown whole.
+    pub(super) whole_bytes: usize,
+}
+
+/// What a reply takes beside its hits, and what a hit takes beside its text.
+const REPLY_OVERHEAD_BYTES: usize = 600;
+const HIT_OVERHEAD_BYTES: usize = 250;
+/// The hits that may come before the note which is shown whole.
+const HITS_BEFORE_MAX: usize = 2;
+
+/// The best note of a search, if the budget has room for all of it. An excerpt of a checklist would pass for the checklist.
+fn whole_note(found: &wire::QueryReply, budget: usize) -> Option<&[u8]> {
+    let rank = found.ranking.iter().position(|hit| !hit.is_turn)?;
+    if rank > HITS_BEFORE_MAX || found.weak || (found.total.is_some() && !found.is_exact) {
+        return None;
+    }
+    let id = &found.ranking[rank].id;
+    let mut memories = found.nodes.iter().flat_map(|hit| &hit.memory);
+    let note = memories.find(|memory| memory.id == *id)?;
+    // A line break takes three bytes with its indentation.
+    let mut bytes = REPLY_OVERHEAD_BYTES + note.label.len() + note.content.len() + 2 * note.content.lines().count();
+    for sides in found.turns.chunk_by(|_, next| next.context).take(rank) {
+        let threads = found.threads.iter().filter(|thread| thread.hit_id == sides[0].turn_id);
+        for turn in sides.iter().chain(threads.flat_map(|thread| &thread.turns)) {
+            bytes += HIT_OVERHEAD_BYTES + turn.text.len();
+        }
+    }
+    (bytes <= budget).then_some(id)
 }
 
 /// Turns take their positions in the ranking. Memories fill the others in the node's order, which keeps the two sides of
@@ -62,8 +90,13 @@ pub(super) fn items(
     // A memory that a turn quotes lends that turn's line its handle, and follows it without a line of its own.
     let mut quoted: BTreeMap<&[u8], (&[u8], Item)> = BTreeMap::new();
     let mut items: Vec<Vec<Item>> = Vec::new();
+    let whole = whole_note(found, layout.whole_bytes);
     for (hit, memory) in found.nodes.iter().filter_map(|hit| Some((hit, hit.memory.as_ref()?))) {
-        let value = NodeHit::new(hit, memory, passages);
+        let mut value = NodeHit::new(hit, memory, passages);
+        if whole == Some(memory.id.as_slice()) {
+            value.node.content.clone_from(&memory.content);
+            value.node.content_truncated = false;
+        }
         let line = lines
             .as_ref()
             .map(|lines| lines.memory(hit, memory, &value.node.content));
@@ -73,7 +106,13 @@ pub(super) fn items(
         if memory.is_undated && !matches!(layout.order, Order::Relevance) {
             item.sort_key = (i64::MAX, 0);
         }
-        item.said_at = said_at(memory);
+        // The list of a type, a tag or a place is in the order of this time.
+        item.said_at = hit.listed_at.unwrap_or(memory.valid_from);
+        // The turns keep the key of zero, and so stay behind the notes. A replaced note has the time of its successor.
+        if found.takes_turns && matches!(layout.order, Order::Relevance) {
+            let is_replaced = !memory.superseded_by.is_empty();
+            item.sort_key = (hit.listed_at.map_or(i64::MIN, |at| -at.max(1)), is_replaced.into());
+        }
         let mut notes = threads
             .iter()
             .flat_map(|thread| &thread.notes)

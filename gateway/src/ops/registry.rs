@@ -266,7 +266,7 @@ pub(crate) fn apply_alias(name: &str, arguments: &mut Arguments) {
             if let Some(first) = arguments.get("queries").and_then(|all| all.get(0)).cloned() {
                 arguments.entry("query").or_insert(first);
             }
-            if ["since", "in", "by"]
+            if ["since", "until", "in", "by", "project", "node_types", "tags"]
                 .iter()
                 .any(|name| arguments.get(*name).is_some_and(|value| !value.is_null()))
             {

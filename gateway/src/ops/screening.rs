@@ -8,9 +8,10 @@ use super::operation::{Entry, ProjectUse};
 use crate::arguments::Arguments;
 use crate::fault::Fault;
 
-const PROSE_FIELDS: [&str; 7] = [
+const PROSE_FIELDS: [&str; 8] = [
     "label",
     "content",
+    "new",
     "assistant_response",
     "source_prompt",
     "transcript",
@@ -53,7 +54,7 @@ pub(super) fn screen(entry: &Entry, arguments: &mut Arguments) -> Result<Option<
                 );
                 return Err(Fault::validation(name, what));
             }
-            if ["label", "content"].contains(&name.as_str())
+            if ["label", "content", "old", "new"].contains(&name.as_str())
                 && value.as_str().is_some_and(|text| text.trim().is_empty())
             {
                 let what = format!("field '{name}' has only <private> text, so nothing was stored");

@@ -76,7 +76,7 @@ output! {
         possibly_outdated?: Vec<PossibleDuplicate>,
         /// The lines of `superseded`.
         replaced?: Vec<RelatedLine>,
-        /// Up to five near memories of its project and the whole team, three of other open projects, and a retired rule.
+        /// The three nearest notes of any open project and the whole team. For a rule, five and a retired one.
         nearest?: Vec<RelatedLine>,
         /// What to do with `nearest`.
         hint?: &'static str,

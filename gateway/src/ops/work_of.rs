@@ -14,7 +14,7 @@ use super::prelude::*;
 const NAME_TERMS_MAX: usize = 3;
 /// The newest memories of a person or an agent that are looked at.
 const NOTES_MAX: u32 = 200;
-/// A service may be named like a topic, as in "How does billing work?", so this many matches stay before its notes.
+/// A service may be named like a topic, as in "How does billing work?", so without a period this many matches stay first.
 const MATCHES_KEPT: usize = 3;
 const LOOKUP_TIME_MAX: Duration = Duration::from_secs(1);
 
@@ -29,7 +29,8 @@ pub(super) async fn find(
     let has_period = read.period_from.is_some() || read.period_to.is_some();
     let asks_for_work = has_period || !work.is_disjoint(&word_terms(&request.query));
     let named = &(&subject_terms(&request.query) - &word_terms(&read.words.join(" "))) - &work;
-    if !asks_for_work || named.is_empty() || named.len() > NAME_TERMS_MAX || !request.kinds.is_empty() {
+    if !asks_for_work || named.is_empty() || named.len() > NAME_TERMS_MAX || !request.kinds.is_empty() || request.traps
+    {
         return Ok(None);
     }
     // "Did the sync work?" names no person, and listing a large tenant's conversations would take longer than the search.
@@ -51,7 +52,9 @@ pub(super) async fn find(
     if is_no_person && agent.is_none() {
         return Ok(None);
     }
-    let mut notes = notes(cx, request, &named, agent.clone()).await?;
+    let notes = notes(cx, request, &named, agent.clone()).await?;
+    let lacks_older_notes = notes.is_cut && notes.oldest >= read.period_from.unwrap_or(i64::MIN);
+    let mut notes = notes.stored;
     notes.retain(|note| {
         (read.period_from.unwrap_or(i64::MIN)..read.period_to.unwrap_or(i64::MAX)).contains(&said_at(note))
     });
@@ -68,6 +71,11 @@ pub(super) async fn find(
     let mut listed = wire::QueryReply {
         more: sessions.len().max(notes.len()) > request.max_nodes as usize,
         read_at: found.read_at,
+        total: Some(wire::ListTotal {
+            notes: notes.len() as u64,
+            sections: 0,
+            turns: sessions.len() as u64,
+        }),
         ..Default::default()
     };
     if scopes.truncated {
@@ -75,11 +83,17 @@ pub(super) async fn find(
             .warnings
             .push("list_cut: only the newest conversations were searched; name a project or a period".to_owned());
     }
+    if lacks_older_notes {
+        let warning = format!("list_cut: only the newest {NOTES_MAX} notes were read; `by` lists all of a writer's");
+        listed.warnings.push(warning);
+    }
     if !sessions.is_empty() {
         "conversations by their titles; memory_replay opens one".clone_into(&mut listed.hint);
     }
-    if !notes.is_empty() && !found.weak && !found.is_news {
+    if !notes.is_empty() && !found.weak && !found.is_news && !has_period {
         listed.nodes.extend(found.nodes.iter().take(MATCHES_KEPT).cloned());
+        // These lines are then no list of anything.
+        listed.total = None;
     }
     for note in notes.into_iter().take(request.max_nodes as usize) {
         if listed
@@ -127,26 +141,34 @@ async fn names_nobody(cx: &Context<'_>, name_terms: Vec<String>) -> bool {
     matches!(reply, Ok(Ok(reply)) if reply.names_nobody)
 }
 
+#[derive(Default)]
+struct Notes {
+    stored: Vec<wire::Memory>,
+    /// Whether there are older memories than those that were read, and when the last of those was said.
+    is_cut: bool,
+    oldest: i64,
+}
+
 /// What an agent of that name has stored on purpose, or else the people of that name.
 async fn notes(
     cx: &Context<'_>,
     query: &wire::QueryRequest,
     name: &BTreeSet<String>,
     agent: Option<String>,
-) -> Result<Vec<wire::Memory>, Fault> {
+) -> Result<Notes, Fault> {
     // A list knows neither an earlier time nor tags, and an end user learns no employee's name.
     if cx.caller.identity.end_user.is_some() || query.as_of.or(query.known_at).is_some() || !query.tags.is_empty() {
-        return Ok(Vec::new());
+        return Ok(Notes::default());
     }
     let mut authors = Vec::new();
     if agent.is_none() {
         // A search must work while the meta shard does not respond.
         let lookup = super::people::authors_named(cx, |other, _| name.is_subset(&word_terms(other)));
         let Ok(Ok(found)) = tokio::time::timeout(LOOKUP_TIME_MAX, lookup).await else {
-            return Ok(Vec::new());
+            return Ok(Notes::default());
         };
         if found.is_empty() {
-            return Ok(Vec::new());
+            return Ok(Notes::default());
         }
         authors = found;
     }
@@ -161,7 +183,9 @@ async fn notes(
         authors,
         ..Default::default()
     };
-    let mut notes = cx.send(request).await?.memories;
-    notes.retain(|note| super::page::origin(note) == "explicit" && !attributes(note).is_document());
-    Ok(notes)
+    let mut stored = cx.send(request).await?.memories;
+    let is_cut = stored.len() >= NOTES_MAX as usize;
+    let oldest = stored.last().map_or(i64::MAX, said_at);
+    stored.retain(|note| super::page::origin(note) == "explicit" && !attributes(note).is_document());
+    Ok(Notes { stored, is_cut, oldest })
 }

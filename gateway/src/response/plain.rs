@@ -3,8 +3,7 @@
 use serde_json::Value;
 use waggle_language::passage::PassageFinder;
 
-use super::{Answer, BYTES_PER_TOKEN, Fitted, Item, NOTICE, Place, Seal, shorten};
-use crate::model::time;
+use super::{Answer, BYTES_PER_TOKEN, Fitted, Item, Place, Seal, shorten};
 
 /// Lines of a weak result.
 const WEAK_LINES_MAX: usize = 3;
@@ -17,7 +16,7 @@ impl Item {
     }
 
     /// Its lines, without those that continue a section or a note.
-    fn hits(&self) -> usize {
+    pub(super) fn hits(&self) -> usize {
         self.line().lines().filter(|line| !line.starts_with(' ')).count()
     }
 
@@ -64,12 +63,17 @@ impl Answer {
             *notes = shorten(notes, bytes_max / 2).0 + "\n";
         }
         let titles: usize = self.sections.iter().map(|title| title.len() + "## \n".len()).sum();
-        let mut room = bytes_max.saturating_sub(notes.len() + titles + FOOTER_BYTES + self.closing.len());
+        let with_footer = bytes_max.saturating_sub(notes.len() + titles + self.closing.len());
+        self.keep_groups_within(bytes_max / 4);
+        let mut room = with_footer.saturating_sub(FOOTER_BYTES);
+        let first_room = room.min(with_footer.saturating_sub(self.footer(1).len()));
         let mut lines_left = if self.is_weak { WEAK_LINES_MAX } else { usize::MAX };
-        if let Some(first) = self.items.first_mut().filter(|first| first.line().len() >= room) {
+        if let Some(first) = self.items.first_mut().filter(|first| first.line().len() >= first_room) {
             first.value = format!(
                 "{}…",
-                shorten(first.line(), room.saturating_sub(8)).0.trim_end_matches('…')
+                shorten(first.line(), first_room.saturating_sub(8))
+                    .0
+                    .trim_end_matches('…')
             )
             .into();
         }
@@ -79,34 +83,14 @@ impl Answer {
             (room, lines_left) = (room.saturating_sub(bytes), lines_left.saturating_sub(lines));
             fits
         });
-        let shown = fitting.count();
+        let mut shown = fitting.count();
+        let bytes_of = |items: &[Item]| items.iter().map(|item| item.line().len() + 1).sum::<usize>();
+        while shown > 1 && bytes_of(&self.items[..shown]) + self.footer(shown).len() > with_footer {
+            shown -= 1;
+        }
         let has_rest = self.items[shown..].iter().any(|item| item.hits() > 0) && !self.is_best_effort;
         // Only a briefing's further lines are on later pages. A search ends at `max_nodes`.
         self.build(shown, has_rest || (self.more && self.lines_unread > 0), seal)
-    }
-
-    /// Says what was left out, and how to get it. An agent that counts from a list must know whether that is whole.
-    pub(super) fn footer(&self, shown: usize) -> String {
-        let (shown, rest) = self.items.split_at(shown.min(self.items.len()));
-        let beyond = usize::from(self.beyond.nodes) + usize::from(self.beyond.turns);
-        let left = self.lines_unread + beyond + rest.iter().map(Item::hits).sum::<usize>();
-        let more = if self.more && self.lines_unread == 0 { "+" } else { "" };
-        let (Some(first), Some(last)) = (shown.first(), shown.last()) else {
-            return match left {
-                0 => String::new(),
-                left => format!("({NOTICE}; {left}{more} more lines need a larger token_budget)"),
-            };
-        };
-        // If all lines have one time, the list would start again where it did.
-        let can_continue = self.is_timeline && last.said_at < first.said_at;
-        let advice = match left {
-            0 if !self.more => return format!("({NOTICE})"),
-            _ if can_continue => format!("older lines follow: repeat with as_of {}", time(last.said_at)),
-            0 => "the list is cut: narrow it, or read on with memory_replay".to_owned(),
-            left if self.is_weak => format!("{left}{more} more weak lines left out"),
-            left => format!("{left}{more} more lines need a larger token_budget"),
-        };
-        format!("({NOTICE}; {advice})")
     }
 
     pub(super) fn plain_text(&self, items: &[Item]) -> Option<String> {

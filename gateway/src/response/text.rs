@@ -4,7 +4,9 @@
 use serde_json::{Map, Value};
 
 /// Values under these keys were written by somebody; they are always quoted.
-const DATA: [&str; 21] = [
+const DATA: [&str; 23] = [
+    "replaces",
+    "unknown_names",
     "name",
     "written_by",
     "submitted_by",

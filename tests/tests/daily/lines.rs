@@ -108,8 +108,8 @@ async fn a_jobs_last_result_is_found_among_its_repetitions() -> Result<()> {
     )
     .await?;
     let found = search(&office.ben, "Did the CRM sync succeed?").await?;
-    assert!(found.contains("token has expired"), "{found}");
-    assert!(found.matches("rows copied").count() <= 3, "{found}");
+    let mut first_lines = found.lines().filter(|line| line.starts_with('#')).take(3);
+    assert!(first_lines.any(|line| line.contains("token has expired")), "{found}");
     office.dev.stop()
 }
 

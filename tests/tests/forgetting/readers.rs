@@ -80,9 +80,10 @@ impl Case {
         for result in found["results"].as_array().context("results")? {
             replies.push(text(result, "/text").to_owned());
         }
-        Ok(Vec::from_iter(
-            replies.iter().flat_map(|reply| reply.lines()).map(str::to_owned),
-        ))
+        let mut lines = Vec::from_iter(replies.iter().flat_map(|reply| reply.lines()).map(str::to_owned));
+        // That line repeats a name from the reader's own question.
+        lines.retain(|line| !line.starts_with("(No line mentions"));
+        Ok(lines)
     }
 
     async fn assert_hidden(&self, reader: &Caller, place: &str) -> Result<()> {

@@ -233,7 +233,7 @@ async fn the_chat_of_a_replaced_note_is_marked() -> Result<()> {
     let found = search(ben, "p", "What does a rye loaf cost?").await?;
     assert_has(&found, &["5 euros", "4 euros"], &[]);
     for line in found.lines().filter(|line| line.contains("4 euros")) {
-        assert_has(line, &["outdated"], &[]);
+        assert!(line.contains("outdated") || line.contains("replaces: "), "{found}");
     }
     Ok(())
 }

@@ -160,7 +160,7 @@ async fn seed(site: &Site, project: &str) -> Result<Map<String, Value>> {
             .await?
             .2,
     )?;
-    let values = json!({
+    let mut values = json!({
         "project": project, "session_id": "s", "agent_id": "a", "role": "user", "confirm": true, "weight": 0.25, "alias": ALIAS,
         "node_id": first, "canonical_id": first, "source_id": first, "winner": first,
         "node_ids": [second], "target_id": second, "supersedes": [second], "memory_id": second,
@@ -169,7 +169,14 @@ async fn seed(site: &Site, project: &str) -> Result<Map<String, Value>> {
         "valid_from": null, "valid_to": null, "observed_at": null, "text_zstd": null,
         // Only /mcp/agent takes them, and tests/tests/forgetting has their guards.
         "also": null, "request": null,
+        "old": null, "new": null,
     });
+    // A passage takes the place of `content`, so one of the tool's two routes sends each.
+    if project == "update_node_1" {
+        values["content"] = Value::Null;
+        values["old"] = json!("15 minutes");
+        values["new"] = json!(text("new"));
+    }
     Ok(serde_json::from_value(values)?)
 }
 

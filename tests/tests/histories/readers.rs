@@ -34,6 +34,9 @@ pub(crate) static READERS: &[Reader] = &[
     reader("notes", view(MEMORIES, &[], MEMORIES), notes),
     reader("turns", view(&[Form::Said], &[], &[Form::Said]), turns),
     reader("search", view(ALL_FORMS, &[], MEMORIES), search),
+    reader("successors", view(ALL_FORMS, HISTORY, &[]), search_with_old_labels),
+    reader("lists", view(ALL_FORMS, &[], &[]), lists),
+    reader("period", view(ALL_FORMS, &[Fate::Ended], &[]), period),
     reader("briefing", view(ALL_FORMS, &[], &[]), briefing),
     reader("changes", view(ALL_FORMS, HISTORY, &[]), changes),
     reader("places", view(ALL_FORMS, &[], &[]), places),
@@ -81,8 +84,29 @@ fn turns(history: &History, who: Who) -> Result<String> {
     Ok(json!(history.list(&history.callers[who], "transcripts", "")?).to_string())
 }
 
-/// One search ranks and cuts, so a note that it lacks is searched for alone.
+/// A successor's mark has the label of the note that it replaces, which does not make that note current.
 fn search(history: &History, who: Who) -> Result<String> {
+    let found = search_with_old_labels(history, who)?;
+    let mut pieces = found.split("replaces: ");
+    let start = pieces.next().unwrap_or_default().to_owned();
+    Ok(start + &String::from_iter(pieces.map(|piece| piece.split_once(']').map_or(piece, |(_, rest)| rest))))
+}
+
+fn lists(history: &History, who: Who) -> Result<String> {
+    let mut all = String::new();
+    for project in projects(history, who) {
+        all += &or_refusal(history.agent(who, "query_graph", json!({"project": project, "token_budget": BUDGET})))?;
+    }
+    Ok(all)
+}
+
+fn period(history: &History, who: Who) -> Result<String> {
+    let arguments = json!({"since": "2020-01-01", "until": "2999-01-01", "token_budget": BUDGET});
+    or_refusal(history.agent(who, "query_graph", arguments))
+}
+
+/// One search ranks and cuts, so a note that it lacks is searched for alone.
+fn search_with_old_labels(history: &History, who: Who) -> Result<String> {
     let ask = |query: &str| {
         history.agent(
             who,
@@ -105,7 +129,7 @@ fn search(history: &History, who: Who) -> Result<String> {
 }
 
 fn briefing(history: &History, who: Who) -> Result<String> {
-    let mut all = String::new();
+    let mut all = or_refusal(history.agent(who, "prime_context", json!({"token_budget": BUDGET})))?;
     for project in projects(history, who) {
         all += &or_refusal(history.agent(
             who,

@@ -100,6 +100,8 @@ impl Member {
             replies.extend(parts.filter_map(|part| part["text"].as_str()).map(str::to_owned));
         }
         let lines = replies.iter().flat_map(|reply| reply.lines());
+        // That line repeats a name from the question.
+        let lines = lines.filter(|line| !line.starts_with("(No line mentions"));
         let current =
             lines.filter(|line| line.contains("Sunday") && !line.contains("outdated") && !line.contains("superseded"));
         Ok(current.map(str::to_owned).collect())

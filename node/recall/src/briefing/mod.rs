@@ -1,6 +1,7 @@
 //! A briefing for a new conversation or a task: current memories, most binding first. Pure, like [`crate::pipeline`].
 
 mod changes;
+mod conversations;
 mod failures;
 mod memo;
 mod messages;
@@ -96,6 +97,8 @@ pub struct Composed {
     pub omitted: usize,
     /// Whether there are further open conflicts.
     pub has_more_conflicts: bool,
+    /// False if the notes fill the budget, so that no quote would be shown.
+    pub has_room_for_quotes: bool,
 }
 
 /// The current memories in a request's scope.
@@ -134,25 +137,39 @@ pub fn compose(source: Source<'_>, request: &Request, quotes: &[(Quote, Vector)]
     question.limit = if by_query { request.limit } else { 0 };
     question.depth = by_query.into();
     let recall = recall(source, &question);
-    let preferences = people::own_preferences(source, request);
-    let all = candidates(source, request, &|summary| {
+    let mut preferences = people::own_preferences(source, request);
+    let mut all = candidates(source, request, &|summary| {
         summary.class() != Class::Suggested && (!by_query || page::is_needed(summary))
     });
-    let rules = rules_of_page(source, request, &all, &preferences);
-    let memories = if by_query {
+    let mut memories = if by_query {
         found_by(source, request, &recall)
     } else {
-        all
+        all.clone()
     };
+    // A remark in a chat must not pass for a decision in force. Where there are only conversations, they are all that is known.
+    let mut chats = Vec::new();
+    let are_chats_last = request.personal_projects.is_some() || has_own_notes(request, all.iter().chain(&memories));
+    if are_chats_last {
+        let is_from_chat = |candidate: &mut Candidate| candidate.summary.is_from_chat();
+        chats.extend(memories.extract_if(.., is_from_chat));
+        chats.extend(preferences.extract_if(.., is_from_chat));
+        all.retain(|candidate| !candidate.summary.is_from_chat());
+    }
+    let rules = rules_of_page(source, request, &all, &preferences);
     let mut conflicts = open_conflicts(source, request, &memories, by_query);
     let has_more_conflicts = conflicts.len() > FIRST_LINES;
     conflicts.truncate(FIRST_LINES);
 
     let mut sections = Sections::new(source, request, budget);
+    sections.add_conversations(conversations::lines(source, request));
     sections.add_conflicts(&conflicts, &rules);
     sections.add_rules(rules);
-    let omitted = sections.add_ranked(&preferences, &memories);
-    sections.add_quotes(quotes);
+    let mut omitted = sections.add_ranked(&preferences, &memories);
+    omitted += sections.add_chats(&chats);
+    let has_room_for_quotes = !are_chats_last || sections.has_room();
+    if has_room_for_quotes {
+        sections.add_quotes(quotes, are_chats_last);
+    }
     let mut briefing = Briefing {
         sections: Vec::new(),
         memories: sections.memories(),
@@ -171,7 +188,16 @@ pub fn compose(source: Source<'_>, request: &Request, quotes: &[(Quote, Vector)]
         precedence,
         omitted,
         has_more_conflicts,
+        has_room_for_quotes,
     }
+}
+
+/// The lines of the whole team are in every project's briefing, so they do not count for one.
+fn has_own_notes<'c>(request: &Request, mut memories: impl Iterator<Item = &'c Candidate>) -> bool {
+    let has_project = !request.scope.project_key().is_empty();
+    memories.any(|Candidate { summary, .. }| {
+        !summary.is_from_chat() && !summary.is_section() && !(has_project && summary.is_everywhere)
+    })
 }
 
 /// The pinned lines and the rules of the project page, which hold whatever the task is. No routine line can displace them there.

@@ -19,9 +19,9 @@ use crate::pipeline::{Request, Source};
 use crate::project::{Candidate, ranked, select, select_nearest};
 use crate::rank::durability::cosine;
 
-const LINES_MAX: usize = 5;
-/// Further lines from other projects.
-const ELSEWHERE_MAX: usize = 3;
+/// The lines that the writer of a note is shown, and those for a rule.
+const NOTES_MAX: usize = 3;
+const RULES_MAX: usize = 5;
 /// Below this, a retired rule is on another subject, however few lines the project has.
 const RETIRED_MIN: f32 = 0.35;
 /// A rule's successor is often in quite other words, while a changed fact names its subject again.
@@ -48,7 +48,7 @@ pub enum Effort {
 /// What a write is shown.
 #[derive(Default)]
 pub struct Nearest {
-    /// Up to five current memories, and then a retired rule if it is as near.
+    /// Up to three current memories, or for a rule five, and then a retired rule if it is as near.
     pub memories: Vec<Memory>,
     /// Whether a vector was missing, so that keywords were compared instead.
     pub is_by_keywords: bool,
@@ -154,10 +154,9 @@ pub fn nearest_retired(source: Source<'_>, request: &Request, vectors: &[&Vector
         effort: Effort::Thorough,
     };
     let found = retired(source, request, &probe, RETIRED_MIN).into_iter();
-    found.filter_map(|id| source.rows.memory(id)).take(LINES_MAX).collect()
+    found.filter_map(|id| source.rows.memory(id)).take(RULES_MAX).collect()
 }
 
-/// A line of `other_projects` is shown if it is among the five nearest of all, and never takes the place of the project's own.
 fn nearest(
     source: Source<'_>,
     request: &Request,
@@ -189,15 +188,16 @@ fn nearest(
         });
     }
     all.retain(|line| !except.contains(&line.id) && !has_wider_copy(source, line));
-    let (scored, is_by_keywords) = by_similarity(source, &all, probe);
+    let (mut scored, is_by_keywords) = by_similarity(source, &all, probe);
+    let lines_max = if probe.is_rule { RULES_MAX } else { NOTES_MAX };
+    scored.retain(|(score, line)| own.contains(&line.id) || *score >= FACT_MIN);
+    // A rule that a user only said binds as well. Any other remark is shown only where no note is near.
+    if !probe.is_rule && scored.iter().any(|(_, line)| !line.summary.is_from_chat()) {
+        scored.retain(|(_, line)| !line.summary.is_from_chat());
+    }
     let mut memories: Vec<Memory> = Vec::new();
-    let mut elsewhere = 0;
     let mut floor = RETIRED_MIN;
     for (score, candidate) in scored {
-        let is_own = own.contains(&candidate.id);
-        if !is_own && (score < FACT_MIN || elsewhere == ELSEWHERE_MAX || memories.len() >= LINES_MAX) {
-            continue;
-        }
         // Two clauses of one sentence are one line.
         if let Some(line) = read_line(source, request, candidate)
             && memories
@@ -205,9 +205,8 @@ fn nearest(
                 .all(|known| known.content != line.content || known.scope.project != line.scope.project)
         {
             memories.push(line);
-            elsewhere += usize::from(!is_own);
         }
-        if memories.len() - elsewhere == LINES_MAX {
+        if memories.len() == lines_max {
             floor = floor.max(score);
             break;
         }

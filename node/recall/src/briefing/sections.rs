@@ -36,11 +36,12 @@ enum Title {
     Open,
     Changes,
     Notes,
-    Quotes,
+    Conversations,
+    Chats,
 }
 
 /// In the order of [`Title`].
-const TITLES: [&str; 9] = [
+const TITLES: [&str; 10] = [
     "Open conflicts",
     "Decisions in force",
     "Constraints and requirements",
@@ -49,7 +50,8 @@ const TITLES: [&str; 9] = [
     "Open questions and to-dos",
     "Changes of the last 7 days",
     "Notes and names",
-    "Also said by the user",
+    "Your last conversations",
+    "Said in conversations",
 ];
 
 /// What a caller can show.
@@ -81,6 +83,16 @@ pub struct Precedence {
     pub is_further: bool,
     /// It is not the project's own, and no rule.
     pub is_background: bool,
+    /// It is from a chat, and gets only the room that the notes leave.
+    pub is_last: bool,
+}
+
+impl Precedence {
+    const LAST: Self = Self {
+        is_further: true,
+        is_background: true,
+        is_last: true,
+    };
 }
 
 #[derive(Default)]
@@ -184,7 +196,7 @@ impl<'a> Sections<'a> {
             let mut length = 0;
             while queues.iter().any(|queue| !queue.is_empty()) {
                 precedence.is_further = true;
-                if self.budget.bytes == 0 || self.ids.len() >= MEMORIES_MAX {
+                if !self.has_room() {
                     break;
                 }
                 length += 1;
@@ -198,22 +210,60 @@ impl<'a> Sections<'a> {
         omitted + self.misses.saturating_sub(MISSES_MAX)
     }
 
-    pub(super) fn add_quotes(&mut self, quotes: &[(Quote, Vector)]) {
+    pub(super) fn add_conversations(&mut self, lines: Vec<Line>) {
+        let section = &mut self.all[Title::Conversations as usize];
+        section.precedence = vec![Precedence::default(); lines.len()];
+        section.lines = lines;
+    }
+
+    /// Adds the memories that were extracted from conversations, rules and preferences first. Returns how many are left out.
+    pub(super) fn add_chats(&mut self, chats: &[Candidate]) -> usize {
+        let mut ranking = if self.by_query {
+            chats.iter().collect()
+        } else {
+            ranked(chats, &|summary| self.rank(summary))
+        };
+        ranking.retain(|one| self.title_of(&one.summary).is_some());
+        if !self.by_query {
+            take_turns(&mut ranking);
+            ranking.sort_by_key(|one| !one.summary.is_binding());
+        }
+        let mut queue = VecDeque::from(ranking);
+        let section = Title::Chats as usize;
+        while !queue.is_empty() && self.has_room() {
+            self.fill(section, &mut queue, self.all[section].lines.len() + 1, Precedence::LAST);
+        }
+        queue.len()
+    }
+
+    pub(super) fn has_room(&self) -> bool {
+        self.budget.bytes > 0 && self.ids.len() < MEMORIES_MAX
+    }
+
+    pub(super) fn add_quotes(&mut self, quotes: &[(Quote, Vector)], are_last: bool) {
         // A quote's mark must not depend on the budget, or a later page would repeat the quote.
         let mut first = Vec::new();
         for section in &self.all {
-            let further = section.precedence.iter().filter(|one| one.is_further).count();
+            // Quotes come only after all of the lines from chats.
+            let further = section
+                .precedence
+                .iter()
+                .filter(|one| one.is_further && !one.is_last)
+                .count();
             first.extend(&section.memories[..section.memories.len() - further]);
         }
         let lines = quotes::lines(self.source, quotes, &first);
-        let section = &mut self.all[Title::Quotes as usize];
-        for rank in 0..lines.len() {
-            section.precedence.push(Precedence {
+        let section = &mut self.all[Title::Chats as usize];
+        for (rank, line) in lines.into_iter().enumerate() {
+            let among_first = Precedence {
                 is_further: rank >= FIRST_LINES,
-                is_background: false,
-            });
+                ..Precedence::default()
+            };
+            section
+                .precedence
+                .push(if are_last { Precedence::LAST } else { among_first });
+            section.lines.push(line);
         }
-        section.lines = lines;
     }
 
     /// Takes the memories of the lines, each once.

@@ -1,7 +1,7 @@
 //! What lists select and rank a memory by. The index keeps it, so that they read only the rows that they show.
 
 use prost::{Enumeration, Message};
-use waggle_domain::base::id::{LinkId, TurnId};
+use waggle_domain::base::id::{LinkId, MemoryId, TurnId};
 use waggle_domain::base::kind::{Confidence, Kind, Relationship};
 use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
@@ -71,7 +71,7 @@ pub(crate) struct Summary {
     pub(crate) said_at: i64,
     /// Hashes of its author, of its heading on the page, and of a rule's words.
     #[prost(fixed64, tag = 7)]
-    pub(super) author: u64,
+    pub(crate) author: u64,
     #[prost(fixed64, tag = 8)]
     pub(super) heading: u64,
     #[prost(fixed64, tag = 9)]
@@ -90,9 +90,9 @@ pub(crate) struct Summary {
     #[prost(message, repeated, tag = 15)]
     conflicts: Vec<Conflict>,
     #[prost(bool, tag = 16)]
-    pub(super) is_rule: bool,
+    pub(crate) is_rule: bool,
     #[prost(bool, tag = 17)]
-    pub(super) is_trap: bool,
+    pub(crate) is_trap: bool,
     #[prost(bool, tag = 18)]
     pub(super) is_todo: bool,
     #[prost(bool, tag = 19)]
@@ -121,6 +121,12 @@ pub(crate) struct Summary {
     /// Another memory stands for it, for those who can read that one.
     #[prost(bool, tag = 29)]
     pub(super) is_continued: bool,
+    /// A hash of its project's key.
+    #[prost(fixed64, tag = 30)]
+    pub(crate) project: u64,
+    /// The memory that has replaced it, which may be gone or hidden.
+    #[prost(bytes = "vec", tag = 31)]
+    successor: Vec<u8>,
 }
 
 #[derive(Clone, Message)]
@@ -189,6 +195,8 @@ impl Summary {
             reaches_end_users: attributes.reaches_end_users(&project),
             depends_on_reader,
             is_continued: line.continued_in().is_some(),
+            project: Fingerprint::of("project", &project).0,
+            successor: memory.superseded_by.map(|id| id.bytes().to_vec()).unwrap_or_default(),
         };
         // Most memories of a coding team are suggestions, which are only listed by age.
         if !matches!(class, Class::Suggested | Class::Document) {
@@ -210,7 +218,7 @@ impl Summary {
         }
     }
 
-    pub(super) fn is(&self, kind: Kind) -> bool {
+    pub(crate) fn is(&self, kind: Kind) -> bool {
         self.kind == u32::from(kind.number())
     }
 
@@ -230,6 +238,34 @@ impl Summary {
         self.answer.as_slice().try_into().ok().map(TurnId::from_bytes)
     }
 
+    pub(crate) fn successor(&self) -> Option<MemoryId> {
+        self.successor.as_slice().try_into().ok().map(MemoryId::from_bytes)
+    }
+
+    /// As [`waggle_domain::state::curation::is_from_chat`].
+    pub(crate) const fn is_from_chat(&self) -> bool {
+        self.is_extracted && !self.is_curated
+    }
+
+    pub(crate) fn is_section(&self) -> bool {
+        self.class() == Class::Document
+    }
+
+    /// The day of its line. What starts in the future was stated when it was stored, and a section when it was imported.
+    pub(crate) fn dated_at(&self) -> Millis {
+        if self.is_section() {
+            return Millis(self.updated_at);
+        }
+        Millis(self.said_at.min(self.updated_at))
+    }
+
+    /// The last time in a period at which it began, was stated or ended.
+    pub(crate) fn last_event_within(&self, (from, to): (Millis, Millis), now: Millis) -> Option<Millis> {
+        let end = self.valid_to.map(Millis).filter(|end| *end <= now);
+        let events = [Some(Millis(self.valid_from)), Some(self.dated_at()), end];
+        events.into_iter().flatten().filter(|at| (from..to).contains(at)).max()
+    }
+
     pub(super) fn has_ended(&self, now: Millis) -> bool {
         self.valid_to.is_some_and(|end| end <= now.0)
     }
@@ -241,6 +277,9 @@ impl Summary {
 
     pub(crate) fn resident_bytes(&self) -> usize {
         let folders: usize = self.folders.iter().map(|one| size_of::<String>() + one.len()).sum();
-        size_of::<Self>() + folders + self.conflicts.len() * (size_of::<Conflict>() + size_of::<LinkId>())
+        size_of::<Self>()
+            + folders
+            + self.successor.len()
+            + self.conflicts.len() * (size_of::<Conflict>() + size_of::<LinkId>())
     }
 }

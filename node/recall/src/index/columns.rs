@@ -174,6 +174,15 @@ impl Columns {
         )
     }
 
+    pub(super) fn is_within(&self, slot: usize, bounds: (Millis, Millis), now: Millis) -> bool {
+        if !self.is_turn(slot)
+            && let Some(summary) = &self.summary[slot]
+        {
+            return summary.last_event_within(bounds, now).is_some();
+        }
+        (bounds.0..bounds.1).contains(&self.valid_from(slot))
+    }
+
     pub(super) fn valid_from(&self, slot: usize) -> Millis {
         Millis(self.valid_from[slot])
     }

@@ -2,15 +2,21 @@
 
 use std::sync::Arc;
 
+use waggle_domain::base::id::Item;
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::owner::all_users_of;
+use waggle_domain::base::time::Millis;
 use waggle_domain::governance::permissions::{Permissions, Right};
 use waggle_domain::graph::attributes::tags::of_caller;
 
 use super::columns::{Columns, NEVER};
 use super::conditions::Condition;
-use super::query::{Filter, Items, StateFilter};
+use super::query::{Categories, Filter, Items, StateFilter};
 use super::{Names, TenantIndex, each_bit};
+use crate::lexical::bit;
+
+/// A job may replace its status every night. Only its last notes lead to the current one, or they would crowd out all other hits.
+const REPLACEMENTS_MAX: usize = 16;
 
 /// A filter in the index's own numbers.
 pub(super) struct Compiled {
@@ -28,6 +34,7 @@ pub(super) struct Compiled {
     items: Items,
     /// Bits by number of the kind.
     kinds: Option<u16>,
+    categories: Categories,
     tags: Vec<TagForms>,
     condition: Option<Arc<Condition>>,
     /// By number. Empty without conditions.
@@ -35,6 +42,8 @@ pub(super) struct Compiled {
     state: StateFilter,
     known_at: i64,
     period: Option<(i64, i64)>,
+    bounds: Option<(Millis, Millis)>,
+    replaced: bool,
 }
 
 /// Why a slot is left out; the first reason counts.
@@ -76,7 +85,8 @@ impl Compiled {
             session: filter.session.as_ref().map(|session| names.sessions.find(session)),
             agent: filter.agent_key.as_ref().map(|agent| names.agents.find(agent)),
             items: filter.items,
-            kinds: (!filter.kinds.is_empty()).then(|| {
+            categories: filter.categories,
+            kinds: (!filter.kinds.is_empty() || !filter.categories.is_empty()).then(|| {
                 filter
                     .kinds
                     .iter()
@@ -92,6 +102,8 @@ impl Compiled {
             state: filter.state,
             known_at: filter.known_at.map_or(NEVER, |at| at.0),
             period: filter.period.map(|(from, to)| (from.0, to.0)),
+            bounds: filter.bounds,
+            replaced: filter.replaced,
         }
     }
 
@@ -198,9 +210,19 @@ impl Compiled {
             Items::Memories => !columns.is_turn(slot),
             Items::Turns => columns.is_turn(slot),
         };
-        item && self.kinds.is_none_or(|bits| bits >> columns.kind[slot] & 1 == 1)
+        item && self
+            .kinds
+            .is_none_or(|bits| bits >> columns.kind[slot] & 1 == 1 || self.is_of_category(columns, slot))
             && (self.tags.is_empty() || has_tags(columns.tags(slot), &self.tags))
             && self.meets_condition(columns, slot)
+    }
+
+    /// Without a summary, the memory's row decides.
+    fn is_of_category(&self, columns: &Columns, slot: usize) -> bool {
+        let summary = columns.summary[slot].as_ref();
+        !self.categories.is_empty()
+            && !columns.is_turn(slot)
+            && summary.is_none_or(|summary| self.categories.admit(summary.is_rule, summary.is_trap))
     }
 
     fn meets_condition(&self, columns: &Columns, slot: usize) -> bool {
@@ -229,6 +251,38 @@ impl Compiled {
     fn in_period(&self, columns: &Columns, slot: usize) -> bool {
         self.period
             .is_none_or(|(from, to)| (from..to).contains(&columns.when[slot]))
+            && self
+                .bounds
+                .is_none_or(|bounds| columns.is_within(slot, bounds, Millis(self.moment())))
+    }
+
+    fn passes_by_state(&self, index: &TenantIndex, slot: usize) -> bool {
+        match self.state(&index.columns, slot) {
+            Verdict::Passes => true,
+            Verdict::Closed => self.replaced && self.has_open_successor(index, slot),
+            _ => false,
+        }
+    }
+
+    fn has_open_successor(&self, index: &TenantIndex, mut slot: usize) -> bool {
+        let summaries = &index.columns.summary;
+        if summaries[slot].as_ref().is_none_or(|summary| summary.is_from_chat()) {
+            return false;
+        }
+        for _ in 0..REPLACEMENTS_MAX {
+            let Some(successor) = summaries[slot].as_ref().and_then(|summary| summary.successor()) else {
+                return false;
+            };
+            // One that has been merged into another memory has no slot. The rows decide then.
+            let Some(next) = index.slot_of(Item::Memory(successor)) else {
+                return true;
+            };
+            slot = next as usize;
+            if index.columns.valid_to[slot] > self.moment() {
+                return true;
+            }
+        }
+        false
     }
 
     /// When an ended memory counts as ended.
@@ -296,15 +350,15 @@ impl Compiled {
         }
         // Where nothing ever ended and everything has begun, which is most of the time, nobody need be asked.
         if index.latest_start > self.moment() {
-            keep(bits, |slot| self.state(columns, slot) == Verdict::Passes);
+            keep(bits, |slot| self.passes_by_state(index, slot));
         } else if index.ended > 0 {
             for slot in each_bit(&index.ending).map(|slot| slot as usize) {
-                if self.state(columns, slot) != Verdict::Passes {
+                if bit(bits, slot as u32) && !self.passes_by_state(index, slot) {
                     bits[slot / 64] &= !(1 << (slot % 64));
                 }
             }
         }
-        if self.period.is_some() {
+        if self.period.is_some() || self.bounds.is_some() {
             keep(bits, |slot| self.in_period(columns, slot));
         }
         (in_scope, count(bits))

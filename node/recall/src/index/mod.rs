@@ -69,13 +69,15 @@ pub use external::{Candidates, External};
 pub use metadata::metadata_tags;
 pub(crate) use newest::ListedActivity;
 pub(crate) use origins::Origin;
-pub use query::{Counts, Filter, Hit, IndexAnswer, IndexQuery, Items, Preferences, QueryVector, StateFilter};
+pub use query::{
+    Categories, Counts, Filter, Hit, IndexAnswer, IndexQuery, Items, Preferences, QueryVector, StateFilter,
+};
 pub(crate) use statements::{Scored, Statement};
 pub(crate) use turns::IndexedTurn;
 
 /// Number of what the index does to a text. A change of the analysis or of what is indexed is a new version, and indexes
 /// saved under another one are built again.
-pub(crate) const INDEX_VERSION: u32 = 6;
+pub(crate) const INDEX_VERSION: u32 = 7;
 
 /// Everything that recall knows of one tenant.
 pub struct TenantIndex {

@@ -1,8 +1,9 @@
 //! Lists the newest items that pass a filter. A list of memories costs what the memories cost, however many turns there are.
 
 use std::cmp::Reverse;
+use std::collections::HashSet;
 
-use waggle_domain::base::id::Item;
+use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::permissions::Permissions;
 
@@ -27,6 +28,36 @@ impl TenantIndex {
             let passes: Vec<Vec<u64>> = passes.collect();
             let passing = segments.iter().copied().zip(passes.iter().map(Vec::as_slice));
             self.newest_among(passing, limit)
+        })
+    }
+
+    /// The user's last turn in each conversation, among the newest `limit` turns. Without a session, each turn stands for itself.
+    pub(crate) fn newest_of_each_conversation(
+        &self,
+        filter: &Filter,
+        permissions: Option<&Permissions>,
+        limit: usize,
+    ) -> Vec<TurnId> {
+        self.with_segments(|segments| {
+            let passes = Vec::from_iter(segments.iter().map(|index| index.passing(filter, permissions)));
+            let passing = segments.iter().copied().zip(passes.iter().map(Vec::as_slice));
+            let mut newest = self.newest_slots(passing, limit);
+            // The turns of a hand-off may all have one time.
+            newest.sort_by_key(|(_, number, slot)| {
+                let columns = &segments[*number].columns;
+                Reverse((columns.valid_from[*slot as usize], columns.turn_index[*slot as usize]))
+            });
+            let mut seen = HashSet::new();
+            let mut turns = Vec::new();
+            for (_, number, slot) in newest {
+                let columns = &segments[number].columns;
+                if let Some(turn) = segments[number].turn_in(slot).filter(|turn| turn.is_by_user)
+                    && (columns.session[slot as usize] == 0 || seen.insert((number, columns.chain[slot as usize])))
+                {
+                    turns.push(turn.id);
+                }
+            }
+            turns
         })
     }
 

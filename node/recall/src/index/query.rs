@@ -93,6 +93,8 @@ pub struct Filter {
     pub agent_key: Option<String>,
     /// Any of these kinds; empty for all. Turns have no kind, so any kind leaves them out.
     pub kinds: Vec<Kind>,
+    /// These pass beside `kinds`.
+    pub categories: Categories,
     /// All of these tags, in any letter case; empty for all. Leaves turns out, too.
     pub tags: Vec<String>,
     /// On the metadata. Leaves turns out, too.
@@ -103,12 +105,33 @@ pub struct Filter {
     pub known_at: Option<Millis>,
     /// Half open, on `valid_from` where stated, else on `observed_at`.
     pub period: Option<(Millis, Millis)>,
+    /// Half open. A turn was said then, or a memory began, was last stated or ended.
+    pub bounds: Option<(Millis, Millis)>,
+    /// A replaced note passes although it has ended, so that the caller can show its successor.
+    pub replaced: bool,
+}
+
+/// The types of memory that are no kind of their own.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Categories {
+    pub rules: bool,
+    pub traps: bool,
+}
+
+impl Categories {
+    pub const fn is_empty(self) -> bool {
+        !self.rules && !self.traps
+    }
+
+    pub(crate) const fn admit(self, is_rule: bool, is_trap: bool) -> bool {
+        (self.rules && is_rule) || (self.traps && is_trap)
+    }
 }
 
 impl Filter {
     /// Whether it asks for something that only memories have.
     pub(crate) fn leaves_out_turns(&self) -> bool {
-        !self.kinds.is_empty() || !self.tags.is_empty() || self.condition.is_some()
+        !self.kinds.is_empty() || !self.categories.is_empty() || !self.tags.is_empty() || self.condition.is_some()
     }
     /// Everything that holds at `now`.
     pub fn current(now: Millis) -> Self {
@@ -120,6 +143,7 @@ impl Filter {
             session: None,
             agent_key: None,
             kinds: Vec::new(),
+            categories: Categories::default(),
             tags: Vec::new(),
             condition: None,
             state: StateFilter::At {
@@ -129,6 +153,8 @@ impl Filter {
             },
             known_at: None,
             period: None,
+            bounds: None,
+            replaced: false,
         }
     }
 }

@@ -175,6 +175,11 @@ impl TenantIndex {
         self.with_slot(item, |index, slot| Millis(index.columns.when[slot]))
     }
 
+    /// Whether an item passes [`super::Filter::bounds`].
+    pub(crate) fn is_within(&self, item: Item, bounds: (Millis, Millis), now: Millis) -> bool {
+        self.with_slot(item, |index, slot| index.columns.is_within(slot, bounds, now)) == Some(true)
+    }
+
     /// Whether an item has a vector in the index.
     pub fn has_vector(&self, item: Item) -> bool {
         self.with_slot(item, |index, slot| index.columns.vector_row[slot] != NO_ROW) == Some(true)

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-use waggle_domain::base::id::{Item, TurnId};
+use waggle_domain::base::id::{Item, MemoryId, TurnId};
+use waggle_domain::base::time::Millis;
 use waggle_domain::graph::episode::CODING_CLIENTS;
 
 use super::TenantIndex;
@@ -120,6 +121,20 @@ impl TenantIndex {
             // The index knows only the first turns of a memory.
             Item::Turn(_) => self.ended > 0,
         }
+    }
+
+    /// One of the turns that a memory was extracted from, if the index still has any.
+    pub(crate) fn source_turn(&self, memory: MemoryId) -> Option<TurnId> {
+        self.with_slot(Item::Memory(memory), |index, slot| {
+            let mut turns = index.columns.source_turns(slot).iter().copied();
+            turns.find(|turn| index.slot_of(Item::Turn(*turn)).is_some())
+        })?
+    }
+
+    pub(crate) fn has_ended(&self, item: Item, now: Millis) -> bool {
+        self.ended > 0
+            && matches!(item, Item::Memory(_))
+            && self.with_slot(item, |index, slot| index.columns.valid_to[slot] <= now.0) == Some(true)
     }
 
     pub(super) fn turn_in(&self, slot: u32) -> Option<IndexedTurn> {

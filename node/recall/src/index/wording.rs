@@ -41,6 +41,33 @@ impl TenantIndex {
         items
     }
 
+    /// Up to `limit` of the items that pass a filter and have a term.
+    pub(crate) fn some_with_term(
+        &self,
+        term: &str,
+        filter: &Filter,
+        permissions: Option<&Permissions>,
+        limit: usize,
+    ) -> Vec<Item> {
+        let mut items = Vec::new();
+        self.with_segments(|segments| {
+            for index in segments {
+                let mut passing = None;
+                index.lexicon.slots_of(term, |slot| {
+                    if items.len() < limit
+                        && bit(passing.get_or_insert_with(|| index.passing(filter, permissions)), slot)
+                    {
+                        items.push(index.columns.item[slot as usize]);
+                    }
+                });
+                if items.len() == limit {
+                    break;
+                }
+            }
+        });
+        items
+    }
+
     /// The speakers of whose name a query has a word, each with a turn of some of their conversations that pass a filter.
     pub(crate) fn speakers_named_in(
         &self,
@@ -80,7 +107,7 @@ impl TenantIndex {
         BTreeSet::from_iter(self.gather(|index| index.names.projects.all()))
     }
 
-    fn passing(&self, filter: &Filter, permissions: Option<&Permissions>) -> Vec<u64> {
+    pub(super) fn passing(&self, filter: &Filter, permissions: Option<&Permissions>) -> Vec<u64> {
         Compiled::new(filter, &self.names)
             .permitted(permissions, &self.names)
             .passing(self)

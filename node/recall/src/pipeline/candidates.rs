@@ -7,6 +7,7 @@ use waggle_domain::base::time::Millis;
 use waggle_language::text::cues::{names_subject, subject_terms};
 
 use super::request::{Context, Request};
+use super::successors;
 use crate::index::{External, Filter, Focus, Hit, IndexAnswer, IndexQuery, Preferences, QueryVector};
 use crate::rank::Tuning;
 
@@ -37,11 +38,17 @@ pub(super) fn search<'a>(cx: &Context<'a>) -> Found<'a> {
     } else {
         HITS_MAX
     };
-    let ask = |query: &'a str, filter: &Filter| Found {
-        answer: ask_index(cx, query, filter, (hits_max, &tuning)),
-        query,
-        period_empty: false,
-        period_only: false,
+    let ask = |query: &'a str, filter: &Filter| {
+        let filter = Filter {
+            replaced: !query.trim().is_empty() && successors::are_followed(request),
+            ..filter.clone()
+        };
+        Found {
+            answer: ask_index(cx, query, &filter, (hits_max, &tuning)),
+            query,
+            period_empty: false,
+            period_only: false,
+        }
     };
     if cx.filter.period.is_none() {
         return ask(&request.query, &cx.filter);
@@ -148,7 +155,12 @@ fn any_time(cx: &Context<'_>) -> Filter {
     }
 }
 
-fn ask_index(cx: &Context<'_>, text: &str, filter: &Filter, (limit, tuning): (usize, &Tuning)) -> IndexAnswer {
+pub(super) fn ask_index(
+    cx: &Context<'_>,
+    text: &str,
+    filter: &Filter,
+    (limit, tuning): (usize, &Tuning),
+) -> IndexAnswer {
     let request = cx.request;
     let vector = request.vector.as_ref().filter(|_| !text.is_empty());
     let agent_key = request.scope.agent_key();

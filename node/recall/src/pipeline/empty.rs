@@ -67,6 +67,9 @@ pub(super) fn explain(cx: &Context<'_>, found: &IndexAnswer) -> Empty {
     if counts.removed_scheduled > 0 {
         return empty("all_scheduled", widen);
     }
+    if request.bounds.is_some() && counts.removed_by_period > 0 {
+        return empty("no_match", "the only matches are outside since and until".to_owned());
+    }
     if waggle_domain::governance::repositories::is_shared_name(&request.scope.project) {
         let hint = "nothing in this project matches by word or meaning; try other words, or the project .all for a wider scope";
         return empty("no_match", hint.to_owned());

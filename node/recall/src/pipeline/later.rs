@@ -3,8 +3,12 @@
 use std::collections::BTreeSet;
 
 use waggle_domain::base::id::Item;
-use waggle_domain::base::kind::Role;
-use waggle_domain::graph::memory::State;
+use waggle_domain::base::kind::{Modality, Role};
+use waggle_domain::graph::attributes::Provenance;
+use waggle_domain::graph::memory::{Memory, State};
+use waggle_domain::graph::metadata::CallerMetadata;
+use waggle_domain::state::curation::is_from_chat;
+use waggle_domain::state::tables::Form;
 use waggle_language::text::cues::chosen_terms;
 use waggle_language::text::{speaker_of, word_terms};
 
@@ -33,6 +37,33 @@ pub(super) fn mentions(cx: &Context<'_>, earlier: &Statement, names: &BTreeSet<S
         }
     }
     mentions
+}
+
+/// The last thing that a person has said against a note since it was stated, such as another value for its setting.
+pub(super) fn objection(cx: &Context<'_>, item: Item) -> Option<Memory> {
+    let Item::Memory(id) = item else { return None };
+    let note = cx.memory(id).filter(|memory| !is_from_chat(memory))?;
+    let since = cx.time_of(&note);
+    let mut found = Vec::new();
+    for claim in &note.statement.claims {
+        let objects = |other: &Memory| {
+            is_from_chat(other)
+                && !other.attributes.has(Provenance::Assistant)
+                && other.statement.modality == Modality::Asserted
+                && other.statement.claims.iter().any(|own| own.opposes(claim))
+                && cx.holds(other)
+                && cx.has_type(other)
+                && cx.is_in_scope(other)
+                && !CallerMetadata::of(other).differs_from(&CallerMetadata::of(&note))
+                && cx.time_of(other) > since
+        };
+        let project = note.scope.project_key();
+        found.extend(
+            cx.rows
+                .newest_with_fingerprint(&project, Form::Slot, claim.slot, 1, objects),
+        );
+    }
+    found.into_iter().max_by_key(|memory| cx.time_of(memory))
 }
 
 /// The short reply of a hit's exchange. It may name the subject that the user left out: "argon from today", then "Switched

@@ -10,7 +10,9 @@ mod episodes;
 mod excerpt;
 mod exchange;
 mod later;
+mod list;
 mod long_turns;
+pub mod names;
 pub mod narrowing;
 pub mod news;
 mod order;
@@ -28,19 +30,18 @@ mod select;
 mod sharing;
 mod statement;
 mod stretch;
+mod successors;
 mod thread;
 mod weak;
 mod withdrawn;
 pub mod wordings;
-
-use std::collections::BTreeMap;
 
 use parking_lot::RwLock;
 use waggle_domain::base::id::{Item, MemoryId, TurnId};
 use waggle_domain::base::kind::Role;
 use waggle_domain::state::tables::typed::TenantRows;
 
-use crate::index::{Filter, Hit, ListedActivity, TenantIndex};
+use crate::index::{Categories, Filter, Hit, ListedActivity, TenantIndex};
 use crate::rank::Tuning;
 
 pub use budget::entries_within;
@@ -49,7 +50,7 @@ pub use empty::Empty;
 pub use exchange::was_corrected;
 pub use prompt::continues_work;
 pub use request::{Purpose, Request};
-pub use result::{Body, Entry, MemoryHit, Recall, TurnHit, Unread};
+pub use result::{Body, Entry, Group, GroupKind, MemoryHit, Recall, Total, TurnHit, Unread};
 pub use statement::is_statement;
 pub use thread::Thread;
 pub use weak::is_unknown_script;
@@ -102,6 +103,7 @@ pub fn newest_of_coding_clients(source: Source<'_>, request: &Request, role: Rol
 pub(crate) fn current_in_scope(source: Source<'_>, request: &Request) -> Filter {
     Filter {
         kinds: Vec::new(),
+        categories: Categories::default(),
         period: None,
         state: Filter::current(request.now).state,
         ..Context::new(source, request).filter
@@ -125,8 +127,6 @@ pub fn recall(source: Source<'_>, request: &Request) -> Recall {
 pub struct Searched {
     pub recall: Recall,
     pub threads: Vec<Thread>,
-    /// The entries that stand for further hits of their series, with the number of those.
-    pub similar: BTreeMap<MemoryId, u32>,
 }
 
 /// What one query of a search has found, before any row is read for showing it.
@@ -146,24 +146,38 @@ pub fn search(source: Source<'_>, queries: &[Request]) -> Searched {
     let contexts = Context::of_each(source, queries, &of_joined);
 
     // Rank.
-    let mut similar = BTreeMap::new();
+    let mut groups = Vec::new();
+    let mut labels = successors::Labels::new();
     let mut outdated = Vec::new();
     let mut asked = Vec::new();
     let mut rankings = Vec::new();
     for cx in &contexts {
         let mut found = candidates::search(cx);
         let is_weak = !cx.request.is_exact() && weak::is_weak(cx, &found.answer);
+        let has_ended = successors::substitute(cx, &mut found.answer.hits, &mut labels);
+        found.answer.counts.removed_closed += usize::from(has_ended);
         let (mut hits, notes) = take_hits(cx, &mut found);
         episodes::rank(cx, found.query, &mut hits);
         rerank::apply(cx, found.query, &mut hits);
+        let mut repetitions = Vec::new();
         if cx.request.folds_repeats && cx.request.narrowing.is_none() && !found.query.is_empty() {
-            similar.extend(repeats::fold(cx, &mut hits));
+            let (series, moved) = repeats::fold(cx, &mut hits);
+            repetitions = moved;
+            for one in series {
+                if groups
+                    .iter()
+                    .all(|known: &Group| known.members.is_disjoint(&one.members))
+                {
+                    groups.push(one);
+                }
+            }
         }
         let own_outdated = order::in_time(cx, &mut hits);
         if !found.query.is_empty() {
             sharing::apply(cx, &mut hits, &own_outdated);
         }
         outdated.extend(own_outdated);
+        hits.append(&mut repetitions);
         let has_hits = !hits.is_empty();
         asked.push(Query {
             found,
@@ -179,7 +193,7 @@ pub fn search(source: Source<'_>, queries: &[Request]) -> Searched {
     let leading = asked.iter().position(|query| query.has_hits).unwrap_or(0);
     let cx = &contexts[leading];
     let request = cx.request;
-    let is_list = asked[leading].found.query.is_empty();
+    let is_list = asked[leading].found.query.trim().is_empty();
 
     // Select. Somebody may count the lines of a list or of a phrase, so those are read to their end.
     let items = Vec::from_iter(hits.iter().map(|hit| hit.item));
@@ -194,7 +208,8 @@ pub fn search(source: Source<'_>, queries: &[Request]) -> Searched {
         unread,
     } = select::page(&contexts, hits, &outdated, line_bytes_max);
     // Links and later statements lead elsewhere. A hit keeps its mark if one of those has outdated it.
-    entries.retain(|entry| queries.iter().any(|query| query.covers(entry.hit.item)));
+    entries.retain(|entry| contexts.iter().any(|cx| cx.admits(entry.hit.item)));
+    successors::mark(&mut entries, labels);
     let (mut empty, mut closest) = (None, Vec::new());
     if entries.is_empty() && request.shown.is_empty() {
         let answer = &mut asked[leading].found.answer;
@@ -228,6 +243,9 @@ pub fn search(source: Source<'_>, queries: &[Request]) -> Searched {
         threads.extend(discussion::of_best(cx, &entries));
     }
 
+    let states_total = request.states_total && (is_list || request.is_exact());
+    let total = states_total.then(|| list::total(cx, &entries, more));
+
     let found = asked.swap_remove(leading).found;
     let recall = Recall {
         weak: weak && !entries.is_empty(),
@@ -240,12 +258,10 @@ pub fn search(source: Source<'_>, queries: &[Request]) -> Searched {
         period_only: found.period_only,
         total_in_scope: cx.total_in_scope(),
         search: found.answer,
+        total,
+        groups,
     };
-    Searched {
-        recall,
-        threads,
-        similar,
-    }
+    Searched { recall, threads }
 }
 
 /// False for a prompt that gets nothing, whatever its vector is. Most later prompts only continue the work at hand, and then nothing but
@@ -299,12 +315,10 @@ pub fn for_prompt(source: Source<'_>, request: &Request, purpose: Purpose) -> Se
         period_only: found.period_only,
         total_in_scope: cx.total_in_scope(),
         search: found.answer,
+        total: None,
+        groups: Vec::new(),
     };
-    Searched {
-        recall,
-        threads,
-        similar: BTreeMap::new(),
-    }
+    Searched { recall, threads }
 }
 
 /// The index's hits with the exact matches, and the best memories among them, which may amend a thread.

@@ -12,7 +12,7 @@ use waggle_domain::graph::change::ChangeKind;
 use super::Source;
 use super::empty::Empty;
 use super::request::{Context, Request};
-use crate::index::{Filter, Items, Origin, StateFilter};
+use crate::index::{Categories, Filter, Items, Origin, StateFilter};
 
 /// The index does not know who stored a turn, so this many of the latest are read.
 const TURNS_READ_MAX: usize = 10_000;
@@ -55,6 +55,7 @@ impl Narrowing {
         // The search also looks outside its period, and at what has ended in order to explain an empty result.
         let filter = Filter {
             period: None,
+            bounds: None,
             state: StateFilter::At {
                 at: request.now,
                 closed: true,
@@ -72,6 +73,7 @@ impl Narrowing {
             let of_any_kind = Filter {
                 items: Items::Both,
                 kinds: Vec::new(),
+                categories: Categories::default(),
                 tags: Vec::new(),
                 condition: None,
                 ..filter.clone()
@@ -116,7 +118,7 @@ impl Narrowing {
                 }
             });
         turns.sort_unstable();
-        let period_start = cx.filter.period.map_or(i64::MIN, |(from, _)| from.0);
+        let period_start = request.period().map_or(i64::MIN, |(from, _)| from.0);
         narrowing.is_cut = turns
             .get(TURNS_READ_MAX)
             .is_some_and(|(Reverse(at), ..)| *at >= period_start);

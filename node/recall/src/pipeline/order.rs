@@ -7,16 +7,20 @@ use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_language::revision::asks_about_events;
+use waggle_language::text::cues::{is_about_sibling, subject_terms};
+use waggle_language::text::word_terms;
 use waggle_language::time_words::TimeOrder;
 
 use super::request::Context;
-use super::revisions;
+use super::{repeats, revisions};
 use crate::index::{Hit, Items};
 use crate::rank::durability::cosine;
 use crate::rank::score::Similarity;
 
 /// Hits that words about time may reorder.
 const TOPIC_MAX: usize = 50;
+/// Best hits, beside the repetitions of the first, among which its writer's newest note is looked for.
+const WRITERS_HITS_MAX: usize = 10;
 /// Best hits whose successors are looked up.
 const SUCCESSORS_OF: usize = 20;
 /// Longest chain of replacements that is followed.
@@ -26,6 +30,9 @@ const CHAIN_MAX: usize = 32;
 pub(super) fn in_time(cx: &Context<'_>, hits: &mut Vec<Hit>) -> Vec<Item> {
     let request = cx.request;
     as_asked(cx, hits);
+    if request.intent.order == TimeOrder::Latest {
+        newest_of_writer_first(cx, hits);
+    }
     if request.recorded_by().is_some() || request.intent.period.is_some() {
         return Vec::new();
     }
@@ -72,6 +79,50 @@ fn as_asked(cx: &Context<'_>, hits: &mut [Hit]) {
     let first: Vec<usize> = dated.into_iter().map(|(at, _)| at).collect();
     let others: Vec<usize> = (0..hits.len()).filter(|at| !first.contains(at)).collect();
     rearrange(hits, first.into_iter().chain(others));
+}
+
+/// Bad news has other words than the good news before it, so it matches less well. It is on the subject if it resembles the best note
+/// and shares a word of the question with it, unless it is about a sibling such as another customer.
+fn newest_of_writer_first(cx: &Context<'_>, hits: &mut [Hit]) {
+    let note_of = |hit: &Hit| match hit.item {
+        Item::Memory(id) => {
+            let memory = cx.memory(id)?;
+            Some((repeats::series_of(&memory)?, memory))
+        }
+        Item::Turn(_) => None,
+    };
+    let Some((series, best)) = hits.first().and_then(note_of) else {
+        return;
+    };
+    let terms_of = |memory: &Memory| word_terms(&format!("{} {}", memory.label, memory.content));
+    let question = &cx.request.question;
+    let subject = &subject_terms(question) & &terms_of(&best);
+    let vector = cx.rows.vector(Item::Memory(best.id));
+    let is_on_subject = |other: &Memory| {
+        let near = || Some(cosine(vector.as_ref()?, &cx.rows.vector(Item::Memory(other.id))?));
+        !subject.is_disjoint(&terms_of(other))
+            && near().is_some_and(|near| near >= cx.tuning.follow_up_cosine)
+            && !is_about_sibling(question, &terms_of(&best), &other.content)
+    };
+    let mut newest = (cx.time_of(&best), 0);
+    let mut others = 0;
+    for (position, hit) in hits.iter().enumerate().take(repeats::LEADING_MAX).skip(1) {
+        let note = note_of(hit);
+        others += usize::from(note.as_ref().is_none_or(|(own, _)| *own != series));
+        if others == WRITERS_HITS_MAX {
+            break;
+        }
+        if let Some((_, memory)) = note
+            && memory.author == best.author
+            && memory.scope.project_key() == best.scope.project_key()
+            && cx.time_of(&memory) > newest.0
+            && is_on_subject(&memory)
+        {
+            newest = (cx.time_of(&memory), position);
+        }
+    }
+    let (_, position) = newest;
+    rearrange(hits, std::iter::once(position).chain(0..position));
 }
 
 /// Positions of the hits that match about as well as the best. A query that looks back also takes the best one's earlier

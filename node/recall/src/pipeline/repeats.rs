@@ -1,5 +1,5 @@
-//! Folds the repetitions of a job. After a year of "Sync of 2027-01-03 copied 512,000 rows", a question about last night would
-//! otherwise get fifty old successes, and not this morning's failure.
+//! Moves the repetitions of a job behind the other hits. After a year of "Sync of 2027-01-03 copied 512,000 rows", a question about
+//! last night would otherwise get fifty old successes, and not this morning's failure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,49 +8,69 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::state::curation::is_extracted;
 
-use super::news::FOLDED_MIN;
 use super::request::Context;
+use super::result::{Group, GroupKind};
 use crate::index::Hit;
 
+/// The fewest hits of a series that are moved.
+pub(super) const FOLDED_MIN: usize = 10;
 /// The best hits among which a series is looked for. A reply of the default size has no room for more, so most searches read no
 /// further row for this.
-const LEADING_MAX: usize = 60;
+pub(super) const LEADING_MAX: usize = 60;
+/// What a line takes beside its text.
+const LINE_OVERHEAD_BYTES: usize = 50;
 
-/// A writer, a project's key, and the letters of a text.
-type Series = (Principal, String, String);
+/// A writer, a project's key, the letters of a text, and which of its numbers are zero. "0 failed" and "7 failed" are different news.
+pub(super) type Series = (Principal, String, String, Vec<bool>);
 
 struct Member {
     id: MemoryId,
     at: Millis,
+    line_bytes: usize,
     /// Those of the query's numbers that it has.
     numbers: BTreeSet<String>,
 }
 
-/// Keeps the best of each series, and its newest right after that. Returns how many hits each newest one stands for.
-pub(super) fn fold(cx: &Context<'_>, hits: &mut Vec<Hit>) -> BTreeMap<MemoryId, u32> {
-    let mut similar = BTreeMap::new();
+/// Leaves the best of each series in its place, with its newest right after that. Returns the series, and the hits that are to go last.
+pub(super) fn fold(cx: &Context<'_>, hits: &mut Vec<Hit>) -> (Vec<Group>, Vec<Hit>) {
     let leading = series_among(cx, &hits[..hits.len().min(LEADING_MAX)]);
     if leading.values().all(|members| members.len() < FOLDED_MIN) {
-        return similar;
+        return (Vec::new(), Vec::new());
     }
-    for members in series_among(cx, hits).into_values() {
-        if members.len() < FOLDED_MIN {
-            continue;
-        }
+    let is_of_period = |member: &Member| {
+        cx.request
+            .period()
+            .is_some_and(|(from, to)| (from..to).contains(&member.at))
+    };
+    let mut all = Vec::from_iter(series_among(cx, hits).into_values());
+    all.retain(|members| members.len() >= FOLDED_MIN);
+    // The rare outcome gets the room first, and the other hits keep half of the reply.
+    all.sort_by_key(|members| members.iter().filter(|member| is_of_period(member)).count());
+    let mut room = cx.request.reply_bytes / 2;
+    let mut groups = Vec::new();
+    let mut moved = BTreeSet::new();
+    for members in all {
         let best = members[0].id;
         let newest = members.iter().max_by_key(|member| (member.at, member.id));
         let newest = newest.map_or(best, |member| member.id);
-        let mut folded = BTreeSet::new();
         for member in &members {
-            if member.id != best && member.id != newest && !is_asked_for(member, &members) {
-                folded.insert(Item::Memory(member.id));
+            if member.id == best || member.id == newest || is_asked_for(member, &members) {
+                continue;
+            }
+            if is_of_period(member) && member.line_bytes <= room {
+                room -= member.line_bytes;
+            } else {
+                moved.insert(Item::Memory(member.id));
             }
         }
-        hits.retain(|hit| !folded.contains(&hit.item));
-        similar.insert(newest, u32::try_from(folded.len()).unwrap_or(u32::MAX));
         move_behind(hits, newest, best);
+        groups.push(Group {
+            kind: GroupKind::Repetitions,
+            members: members.iter().map(|member| member.id).collect(),
+        });
     }
-    similar
+    let last = hits.extract_if(.., |hit| moved.contains(&hit.item)).collect();
+    (groups, last)
 }
 
 /// "Orders 4711 and 4712" asks for two records of a series. A year, which most of them have, asks for none.
@@ -84,6 +104,7 @@ fn series_among(cx: &Context<'_>, hits: &[Hit]) -> BTreeMap<Series, Vec<Member>>
             all.entry(series).or_default().push(Member {
                 id,
                 at: cx.time_of(&memory),
+                line_bytes: memory.content.len() + LINE_OVERHEAD_BYTES,
                 numbers: &asked & &numbers_in(&memory.content),
             });
         }
@@ -91,12 +112,21 @@ fn series_among(cx: &Context<'_>, hits: &[Hit]) -> BTreeMap<Series, Vec<Member>>
     all
 }
 
-fn series_of(memory: &Memory) -> Option<Series> {
+pub(super) fn series_of(memory: &Memory) -> Option<Series> {
     if memory.attributes.is_document() || is_extracted(memory) || memory.open_conflict_count > 0 {
         return None;
     }
     let letters = String::from_iter(memory.content.chars().filter(|c| c.is_alphabetic()));
-    Some((memory.author.clone(), memory.scope.project_key(), letters))
+    // "1,000" and "03:00" are one number each.
+    let words = memory.content.split(|c: char| c.is_whitespace() || c.is_alphabetic());
+    let numbers = words.filter(|word| word.contains(char::is_numeric));
+    let zeros = numbers.map(|number| !number.contains(|c: char| c.is_numeric() && c != '0'));
+    Some((
+        memory.author.clone(),
+        memory.scope.project_key(),
+        letters,
+        zeros.collect(),
+    ))
 }
 
 fn numbers_in(text: &str) -> BTreeSet<String> {

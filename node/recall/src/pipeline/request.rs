@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::index::{Candidates, Condition};
+use crate::index::{Candidates, Categories, Condition};
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -12,6 +12,7 @@ use waggle_domain::base::kind::Kind;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::viewer::Viewer;
+use waggle_domain::graph::attributes::Category;
 use waggle_domain::graph::memory::{Memory, State, Vector};
 use waggle_domain::graph::transcript::Counters;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -47,6 +48,8 @@ pub struct Request {
     pub vector: Option<Vector>,
     /// Whether the words and the vector are those of several wordings.
     pub is_joined: bool,
+    /// The first of those wordings.
+    pub question: String,
     /// What Qdrant proposed for the vector, for an index without vectors.
     pub candidates: Option<Arc<Candidates>>,
     /// What the query says about time.
@@ -61,12 +64,16 @@ pub struct Request {
     pub items: Items,
     /// Any of these kinds; empty for all.
     pub kinds: Vec<Kind>,
+    /// These pass beside `kinds`.
+    pub categories: Categories,
     /// All of these tags.
     pub tags: Vec<String>,
     /// On the metadata.
     pub condition: Option<Arc<Condition>>,
     /// Closed and scheduled memories too.
     pub include_invalidated: bool,
+    /// Only what is of this period, which is half open. A period in the query's words is only a preference.
+    pub bounds: Option<(Millis, Millis)>,
     /// The world as it was then.
     pub as_of: Option<Millis>,
     /// Only what was recorded by then, ignoring later changes.
@@ -108,8 +115,12 @@ pub struct Request {
     pub narrowing: Option<Arc<Narrowing>>,
     /// The speaker of a group whose words the query asks for. The vector is then that of the query without the name.
     pub speaker: Option<String>,
-    /// Many notes of one writer that differ only in their numbers are one hit.
+    /// Many notes of one writer that differ only in their numbers go behind the other hits.
     pub folds_repeats: bool,
+    /// A replaced note matches too, and its successor takes its place.
+    pub follows_replacements: bool,
+    /// A list, and the hits of a phrase, come with their total.
+    pub states_total: bool,
     /// For a briefing without a project: the keys of the reader's personal projects. Of the others, only the whole team's lines count.
     pub personal_projects: Option<Vec<String>>,
     /// The one thread that is wanted, by a turn in it.
@@ -121,8 +132,23 @@ pub struct Request {
 impl Request {
     /// Whether it asks for something that only memories have.
     pub(crate) fn leaves_out_turns(&self) -> bool {
-        !self.kinds.is_empty() || !self.tags.is_empty() || self.condition.is_some()
+        self.has_types() || !self.tags.is_empty() || self.condition.is_some()
     }
+
+    const fn has_types(&self) -> bool {
+        !self.kinds.is_empty() || !self.categories.is_empty()
+    }
+
+    pub(super) fn admits_type(&self, memory: &Memory) -> bool {
+        let [is_rule, is_trap] = [Category::Rule, Category::Trap].map(|category| memory.attributes.is(category));
+        !self.has_types() || self.kinds.contains(&memory.kind) || self.categories.admit(is_rule, is_trap)
+    }
+
+    /// The period that it asks about, by an argument or in words.
+    pub fn period(&self) -> Option<(Millis, Millis)> {
+        self.bounds.or(self.intent.period)
+    }
+
     /// A first page of up to 20 memories and turns from the whole tenant, by keywords alone.
     pub fn new(query: &str, now: Millis) -> Self {
         let intent = interpret(query, now);
@@ -130,6 +156,7 @@ impl Request {
             query: query.to_owned(),
             vector: None,
             is_joined: false,
+            question: query.to_owned(),
             candidates: None,
             as_of: intent.as_of,
             intent,
@@ -138,6 +165,8 @@ impl Request {
             strict_scope: false,
             items: Items::Both,
             kinds: Vec::new(),
+            categories: Categories::default(),
+            bounds: None,
             tags: Vec::new(),
             condition: None,
             include_invalidated: false,
@@ -162,6 +191,8 @@ impl Request {
             narrowing: None,
             speaker: None,
             folds_repeats: false,
+            follows_replacements: false,
+            states_total: false,
             personal_projects: None,
             thread_of: None,
             shown_key: |_| 0,
@@ -231,11 +262,14 @@ impl Request {
             session: strict(&self.scope.session_id),
             agent_key: strict(&self.scope.agent_key()),
             kinds: self.kinds.clone(),
+            categories: self.categories,
             tags: self.tags.clone(),
             condition: self.condition.clone(),
             state,
             known_at: self.known_at.into_iter().chain(self.recorded_until).min(),
             period: self.intent.period,
+            bounds: self.bounds,
+            replaced: false,
         }
     }
 }
@@ -332,8 +366,13 @@ impl<'a> Context<'a> {
     }
 
     pub(super) fn has_type(&self, memory: &Memory) -> bool {
-        let kinds = &self.request.kinds;
-        (kinds.is_empty() || kinds.contains(&memory.kind)) && self.tags.passes(memory)
+        self.request.admits_type(memory) && self.tags.passes(memory)
+    }
+
+    /// Whether an item is in the place, by the writer and of the period that the search is limited to.
+    pub(super) fn admits(&self, item: Item) -> bool {
+        let is_within = |bounds| self.source.index.read().is_within(item, bounds, self.request.at());
+        self.request.covers(item) && self.request.bounds.is_none_or(is_within)
     }
 
     /// Whether its state and the time of its recording let a memory into the result.

@@ -1,5 +1,7 @@
 //! What recall returns.
 
+use std::collections::BTreeSet;
+
 use waggle_domain::base::id::{LinkId, MemoryId};
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::Memory;
@@ -31,6 +33,32 @@ pub struct Recall {
     pub total_in_scope: u64,
     /// The counts of the search, without its hits.
     pub search: IndexAnswer,
+    /// Set if the entries are the start of a list.
+    pub total: Option<Total>,
+    pub groups: Vec<Group>,
+}
+
+/// All that a list has.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Total {
+    pub notes: usize,
+    pub sections: usize,
+    pub turns: usize,
+}
+
+/// Many memories of one writer in one project, of which a reply may have room for only some.
+#[derive(Debug)]
+pub struct Group {
+    pub kind: GroupKind,
+    pub members: BTreeSet<MemoryId>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum GroupKind {
+    /// Hits that differ only in their numbers.
+    Repetitions,
+    Notes,
+    Sections,
 }
 
 /// Numbers of hits, within the request's limit.
@@ -77,6 +105,8 @@ pub struct MemoryHit {
     pub path: Option<Vec<LinkId>>,
     /// Where the passage begins that matches by meaning, in a long memory that shares few words with the query.
     pub passage_start: Option<usize>,
+    /// The label of the replaced note in whose place it stands.
+    pub replaces: Option<String>,
 }
 
 /// A turn in a result.

@@ -63,10 +63,10 @@ fn judge(cx: &Context<'_>, new: &Statement, old: &Statement, names: Option<&BTre
         None if cx.request.later_first && is_near && new.is_change() && new.asserts => Revision::Precedes,
         None => return None,
     };
-    // "The Pro plan now costs 65" has the words of a change for the Team plan too. Whoever stores a note can say what it supersedes,
-    // so nothing is guessed between two notes. A document's section is no note: its file often lags behind what people have noted.
+    // "The Pro plan now costs 65" has the words of a change for the Team plan too, and a chat may only recall an old value. Whoever
+    // stores a note can say what it supersedes, so no note is marked by a guess. A section's file often lags behind what people know.
     let revision = match revision {
-        Revision::Replaces if new.stored && old.stored && !old.is_section => Revision::Precedes,
+        Revision::Replaces if old.is_note => Revision::Precedes,
         other => other,
     };
     (!is_hypothetical(&new.text) && !is_about_sibling(&cx.request.query, old.terms(), &new.text)).then_some(revision)
@@ -114,6 +114,7 @@ pub(super) fn apply(cx: &Context<'_>, hits: &mut Vec<Hit>) -> Vec<Item> {
     }
     let mut outdated = reorder(cx, hits);
     outdated.extend(add_latest(cx, hits).into_iter().flatten());
+    add_objections(cx, hits);
     outdated
 }
 
@@ -192,6 +193,23 @@ fn add_latest(cx: &Context<'_>, hits: &mut Vec<Hit>) -> Option<[Item; 2]> {
     hit.score = hits[at].score;
     hits.insert(at + usize::from(revision == Revision::Follows), hit);
     (revision == Revision::Replaces).then_some(earlier)
+}
+
+/// A chat opens no conflict with a note, so this puts what a person has said against one of the best notes before that note.
+fn add_objections(cx: &Context<'_>, hits: &mut Vec<Hit>) {
+    for at in 0..hits.len().min(LEADING_MAX) {
+        let Some(objection) = later::objection(cx, hits[at].item) else {
+            continue;
+        };
+        let item = Item::Memory(objection.id);
+        let mut hit = match hits.iter().position(|hit| hit.item == item) {
+            Some(position) if position < at => continue,
+            Some(position) => hits.remove(position),
+            None => Hit::implied(item, 0.0),
+        };
+        hit.score = hits[at].score;
+        hits.insert(at, hit);
+    }
 }
 
 fn contains(hit: &Hit, item: Item) -> bool {

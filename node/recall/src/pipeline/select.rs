@@ -306,7 +306,7 @@ impl<'a> Page<'a> {
     fn place_memory(&mut self, id: MemoryId, hit: Hit) {
         let cx = self.cx;
         let memory = cx.memory(id).map(|memory| cx.as_known(memory));
-        let Some(memory) = memory.filter(|memory| cx.holds(memory)) else {
+        let Some(memory) = memory.filter(|memory| cx.holds(memory) && cx.request.admits_type(memory)) else {
             return;
         };
         self.placed.insert(hit.item);
@@ -402,7 +402,7 @@ impl<'a> Page<'a> {
                 self.text_bytes += hit.turn.text.len() + other.as_ref().map_or(0, |other| other.turn.text.len());
             }
         }
-        if self.cx.request.covers(entry.hit.item) {
+        if self.cx.admits(entry.hit.item) {
             self.line_bytes += super::budget::least_line_bytes(&entry, self.cx.request.excerpt_bytes);
         }
         self.entries.push(entry);
@@ -485,5 +485,6 @@ pub(super) fn memory_hit(cx: &Context<'_>, mut memory: Memory, matches: bool) ->
         matches,
         path: None,
         passage_start: None,
+        replaces: None,
     })
 }

@@ -9,6 +9,7 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::{Memory, State, Vector};
 use waggle_domain::graph::metadata::CallerMetadata;
 use waggle_domain::graph::speaker;
+use waggle_domain::state::curation::is_from_chat;
 use waggle_language::text::cues::is_change;
 use waggle_language::text::word_terms;
 use waggle_language::values::{Value, values};
@@ -51,6 +52,8 @@ pub(super) struct Statement {
     /// Its memories have all ended.
     pub(super) retracted: bool,
     pub(super) is_section: bool,
+    /// It was stored, curated or confirmed, and is no section.
+    pub(super) is_note: bool,
     speaker: Option<String>,
     metadata: CallerMetadata,
     /// The text is analysed at most once, and only if a comparison needs it.
@@ -97,6 +100,9 @@ impl Statement {
         Some(Self {
             latest: undated.map_or(at, |section| section.recorded_at),
             is_section: memory.as_ref().is_some_and(|memory| memory.attributes.is_document()),
+            is_note: memory
+                .as_ref()
+                .is_some_and(|memory| !is_from_chat(memory) && !memory.attributes.is_document()),
             speaker,
             metadata: memory.as_ref().map(CallerMetadata::of).unwrap_or_default(),
             is_reply: !is_users && memory.is_none(),

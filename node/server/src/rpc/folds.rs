@@ -7,10 +7,11 @@ use waggle_domain::graph::change::{Change, ChangeKind};
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::state::curation::is_extracted;
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_recall::pipeline::news::FOLDED_MIN;
 
 use super::feed;
 
+/// So many changes by one writer in one project are one line.
+const FOLDED_MIN: usize = 10;
 /// The changes that one list looks ahead at, and the memories of one line that it reads. Further ones are only counted.
 const STEPS_MAX: usize = 100_000;
 const READ_MAX: usize = 5_000;

@@ -12,8 +12,10 @@ use waggle_language::time_words::TimeOrder;
 use waggle_proto::wire::{self, AnswerExplain, FusionHit, HitExplain, Interpretation, QueryReply, ReadPoint};
 
 use waggle_recall::index::Hit;
-use waggle_recall::pipeline::news::News;
-use waggle_recall::pipeline::{Body, Entry, MemoryHit, Recall, Request, Thread, TurnHit, entries_within};
+use waggle_recall::pipeline::news::List;
+use waggle_recall::pipeline::{
+    Body, Entry, Group, GroupKind, MemoryHit, Recall, Request, Thread, TurnHit, entries_within,
+};
 use waggle_recall::turns::Ended;
 
 use super::views;
@@ -56,6 +58,16 @@ pub(super) fn reply(
         weak: recall.weak,
         awaiting_vectors: recall.search.awaiting_vectors as u64,
         closest: recall.closest.iter().map(|entry| view.weak(entry)).collect(),
+        total: recall.total.map(|total| wire::ListTotal {
+            notes: total.notes as u64,
+            sections: total.sections as u64,
+            turns: total.turns as u64,
+        }),
+        groups: recall
+            .groups
+            .iter()
+            .filter_map(|one| group(one, &recall.entries))
+            .collect(),
         ..QueryReply::default()
     };
     if let Some(empty) = recall.empty {
@@ -94,36 +106,64 @@ pub(super) fn reply(
     Ok(reply)
 }
 
-pub(super) fn of_news(
+pub(super) fn of_list(
     engine: &Engine,
     shard: ShardId,
     rows: TenantRows<'_>,
     request: &Request,
-    news: News,
-    mut warnings: Vec<String>,
+    list: List,
+    warnings: Vec<String>,
 ) -> Result<QueryReply, CallError> {
-    if news.is_cut {
-        warnings.push("period_cut: only the latest changes were read; name a project or a shorter period".to_owned());
-    }
-    let mut listed = reply(engine, shard, rows, request, news.recall, warnings)?;
+    let mut listed = reply(engine, shard, rows, request, list.recall, warnings)?;
     listed.is_news = true;
-    listed.hint = format!(
-        "no search: these are the changes from {} on, with notes before conversations and the latest first; `since` sets \
-         that start, and `by` names one writer, or me",
-        news.since
-    );
+    listed.takes_turns = list.takes_turns;
+    if let Some(read) = &mut listed.interpreted {
+        read.period_from = list.period.map(|(from, _)| from.0);
+        read.period_to = list.period.map(|(_, to)| to.0);
+    }
     for hit in &mut listed.nodes {
         let id = hit
             .memory
             .as_ref()
             .and_then(|memory| wire::memory_id("id", &memory.id).ok());
-        hit.imported = id.and_then(|id| news.imports.get(&id)).copied().unwrap_or(0);
-        if let Some((memory, writer)) = hit.memory.as_mut().zip(id.and_then(|id| news.writers.get(&id))) {
-            memory.editor.clone_from(&writer.0);
-            hit.folded_since = Some(news.since.0);
+        hit.listed_at = id.and_then(|id| list.times.get(&Item::Memory(id))).map(|at| at.0);
+    }
+    if listed.empty_reason.is_empty() {
+        let why = if list.is_unanswered {
+            "Nothing matches the question well. "
+        } else {
+            ""
+        };
+        let mut period = String::new();
+        if let Some((from, to)) = list.period {
+            period.extend((from.0 != i64::MIN).then(|| format!(" from {from}")));
+            period.extend((to.0 != i64::MAX).then(|| format!(" until {}", to.plus(-1))));
         }
+        listed.hint = format!("{why}This is the list{period}, with notes before conversations and the newest first");
     }
     Ok(listed)
+}
+
+/// `None` if the reply has none of its members.
+fn group(group: &Group, entries: &[Entry]) -> Option<wire::HitGroup> {
+    let mut members = Vec::new();
+    for entry in entries {
+        if let Item::Memory(id) = entry.hit.item
+            && group.members.contains(&id)
+        {
+            members.push(id.bytes().to_vec());
+        }
+    }
+    let kind = match group.kind {
+        GroupKind::Repetitions => wire::hit_group::Kind::Repetitions,
+        GroupKind::Notes => wire::hit_group::Kind::Notes,
+        GroupKind::Sections => wire::hit_group::Kind::Sections,
+    };
+    (!members.is_empty()).then(|| wire::HitGroup {
+        kind: kind.into(),
+        size: group.members.len() as u64,
+        members,
+    })
 }
 
 pub(super) struct View<'a> {
@@ -233,9 +273,8 @@ impl View<'_> {
             explain: explain.filter(|_| self.request.explain),
             possibly_outdated: entry.possibly_outdated,
             passage_start: hit.passage_start.and_then(|start| u32::try_from(start).ok()),
-            imported: 0,
-            folded_since: None,
-            similar: 0,
+            replaces: hit.replaces.clone().unwrap_or_default(),
+            listed_at: None,
         }
     }
 
@@ -285,8 +324,8 @@ fn interpretation(request: &Request, period_empty: bool) -> Interpretation {
     };
     Interpretation {
         words: intent.words.clone(),
-        period_from: intent.period.map(|(from, _)| from.0),
-        period_to: intent.period.map(|(_, to)| to.0),
+        period_from: request.period().map(|(from, _)| from.0),
+        period_to: request.period().map(|(_, to)| to.0),
         as_of: request.as_of.map(|at| at.0),
         period_empty,
         order: order.to_owned(),

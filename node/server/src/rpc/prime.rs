@@ -102,12 +102,14 @@ async fn preferences(call: &Call) -> Result<Option<Vec<waggle_domain::base::id::
 }
 
 fn item(line: &Line, precedence: Precedence) -> PrimeItem {
-    let memory_id = match line.subject {
-        Subject::Memory(id) => id.bytes().to_vec(),
-        Subject::Quote(_) => Vec::new(),
+    let (memory_id, turn_id) = match &line.subject {
+        Subject::Memory(id) => (id.bytes().to_vec(), Vec::new()),
+        Subject::Quote(quote) => (Vec::new(), quote.turn.bytes().to_vec()),
     };
     PrimeItem {
         memory_id,
+        turn_id,
+        is_last: precedence.is_last,
         text: line.text.clone(),
         is_further: precedence.is_further,
         is_background: precedence.is_background,

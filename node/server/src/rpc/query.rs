@@ -16,7 +16,7 @@ use waggle_domain::governance::repositories::personal_project;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::query_request::Mode;
 use waggle_proto::wire::{self, QueryReply, QueryRequest};
-use waggle_recall::index::{Items, TenantIndex};
+use waggle_recall::index::{Categories, Items, TenantIndex};
 use waggle_recall::pipeline::phrases;
 use waggle_recall::pipeline::{self, Purpose, Recall, Request, Source};
 use waggle_recall::rank::Tuning;
@@ -55,6 +55,9 @@ fn refuse_blank(message: &QueryRequest) -> Result<(), CallError> {
         && message.tags.is_empty()
         && message.metadata.is_empty()
         && message.conditions.is_empty()
+        && !message.rules
+        && !message.traps
+        && !message.lists_news
         && message.since.is_none()
         && message.place.trim().is_empty()
         && message.writer.is_none()
@@ -310,6 +313,10 @@ fn checked(message: &QueryRequest, query: &str, now: Millis) -> Result<Request, 
         Mode::Replay => Items::Turns,
     };
     request.kinds = kinds.collect::<Result<_, _>>()?;
+    request.categories = Categories {
+        rules: message.rules,
+        traps: message.traps,
+    };
     request.tags = super::filters::as_tags(&message.tags, &message.metadata);
     request.condition = super::filters::condition_of(&message.conditions)?;
     (request.compact, request.later_first) = (message.compact, message.search);
@@ -325,14 +332,17 @@ fn checked(message: &QueryRequest, query: &str, now: Millis) -> Result<Request, 
     if message.line_bytes_max > 0 {
         request.line_bytes_max = message.line_bytes_max as usize;
     }
-    if let Some(since) = message.since {
-        request.intent.period = Some((Millis(since), Millis(i64::MAX)));
+    if message.since.or(message.until).is_some() {
+        let end = message.until.map_or(i64::MAX, |until| until.saturating_add(1));
+        request.bounds = Some((Millis(message.since.unwrap_or(i64::MIN)), Millis(end)));
     }
     request.thread_of = message.thread_of.as_slice().try_into().ok().map(TurnId::from_bytes);
     if message.json_bytes_max > 0 {
         request.json_bytes_max = message.json_bytes_max as usize;
     }
     request.folds_repeats = message.folds_repeats;
+    request.follows_replacements = message.parses_query;
+    request.states_total = message.lists_news;
     request.explain = message.explain;
     request.may_list_period = message.shows_warnings;
     request.recorded_until = message.recorded_until.map(Millis);

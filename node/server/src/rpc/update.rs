@@ -1,5 +1,6 @@
 //! update_node: a new version of one memory.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use waggle_domain::base::id::MemoryId;
@@ -9,8 +10,9 @@ use waggle_domain::graph::attributes::{Annotated, MemoryAttributes};
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::state::command::{ResolveConflict, TenantCommand, UpdateMemory};
 use waggle_domain::state::curation::is_extracted;
-use waggle_domain::state::outcome::Outcome;
-use waggle_language::extract::{RULES_VERSION, first_words};
+use waggle_domain::state::outcome::{Outcome, Rejection};
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::extract::{RULES_VERSION, first_words, label_is_outdated, label_starts_text};
 use waggle_language::read::StatementInput;
 use waggle_proto::wire::{self, UpdateMemoryReply, UpdateMemoryRequest};
 
@@ -22,9 +24,6 @@ use crate::engine::Engine;
 use crate::engine::embed::passages;
 use crate::error::CallError;
 use crate::plan;
-
-/// The fewest words of a label that states something.
-const STATEMENT_WORDS_MIN: usize = 3;
 
 /// Most attempts of one update against others at the same memory; then the caller hears of the conflict.
 const ATTEMPTS_MAX: u32 = 64;
@@ -45,13 +44,17 @@ pub(super) async fn handle(
     if request.valid_to == Some(UpdateMemory::NO_END.0) && Box::pin(undo_superseding(&call, id, &request)).await? {
         request.expected_version = None;
     }
+    let mut of_version = call.clone();
+    if request.edits_passage {
+        of_version = Box::pin(step_after_conflicts(&call)).await?;
+    }
     let mut attempt = 0;
-    let (outcome, near, before) = loop {
+    let (outcome, near) = loop {
         attempt += 1;
         // Each attempt has a request id of its own: a repetition of the call meets the refused ones again, and then the
         // one that was accepted.
         let step = if request.expected_version.is_some() {
-            call.clone()
+            of_version.clone()
         } else {
             call.step(attempt)
         };
@@ -85,20 +88,24 @@ pub(super) async fn handle(
             &"the outcome is of another command",
         ));
     };
-    if request.content.is_some() {
+    let changes_content = request.content.is_some() || request.edits_passage;
+    if changes_content {
         let replaced = Box::pin(super::repetitions::replace(&call, id)).await;
         replaced.map_err(CallError::after_a_part)?;
     }
     let mut privacy = super::forget::Privacy::default();
-    if request.content.is_some() && super::forget::may_hide(&call, request.request.as_deref()) {
+    if changes_content && super::forget::may_hide(&call, request.request.as_deref()) {
         let hidden = Box::pin(hide_if_private(&call, id, request.request.as_deref())).await;
         privacy = hidden.map_err(CallError::after_a_part)?;
     }
     call.read_few(move |engine, rows| {
+        let edit = Edit::read(rows, id, previous_version).filter(|_| changes_content);
+        let of_whole_text = edit.as_ref().filter(|_| !request.edits_passage);
         Ok(UpdateMemoryReply {
+            is_label_replaced: request.label.is_none() && edit.as_ref().is_some_and(Edit::has_replaced_title),
             has_hidden_words: privacy.has_hidden_words,
             lacks_request: privacy.lacks_request,
-            overwritten: before.clone(),
+            overwritten: of_whole_text.and_then(|edit| edit.removed_lines(rows, engine.now(rows))),
             successor: None,
             memory: Some(views::full_or_deleted(rows, id, engine.now(rows))),
             previous_version,
@@ -107,6 +114,75 @@ pub(super) async fn handle(
         })
     })
     .await
+}
+
+/// The first step of a passage's edit that apply has not refused for its version. A repetition of the call so finds the step that
+/// succeeded.
+async fn step_after_conflicts(call: &Call) -> Result<Call, CallError> {
+    call.linearize().await?;
+    for attempt in 1..ATTEMPTS_MAX {
+        let step = call.step(attempt);
+        if !step
+            .first_outcome()
+            .await
+            .is_err_and(|error| error.is_version_conflict())
+        {
+            return Ok(step);
+        }
+    }
+    Ok(call.step(ATTEMPTS_MAX))
+}
+
+/// A memory before and after an update. Both come from its versions, so that a repetition of the call is told the same.
+struct Edit {
+    before: Memory,
+    label: String,
+    content: String,
+}
+
+impl Edit {
+    fn read(rows: TenantRows<'_>, id: MemoryId, previous_version: u32) -> Option<Self> {
+        let mut before = rows.memory(id)?;
+        let since = before.version.checked_sub(previous_version)?;
+        let mut versions = rows.versions(id, since as usize);
+        let old = versions.pop().filter(|old| old.version == previous_version)?;
+        let label = std::mem::replace(&mut before.label, old.label);
+        let content = std::mem::replace(&mut before.content, old.content);
+        before.version = previous_version;
+        before.updated_at = old.recorded_at;
+        let (label, content) = versions
+            .pop()
+            .map_or((label, content), |next| (next.label, next.content));
+        Some(Self { before, label, content })
+    }
+
+    /// A label that only started the text told nothing that is now lost.
+    fn has_replaced_title(&self) -> bool {
+        self.label != self.before.label && !label_starts_text(&self.before.label, &self.before.content)
+    }
+
+    /// They are shown under the name of whoever wrote the text before this edit.
+    fn removed_lines(&self, rows: TenantRows<'_>, now: Millis) -> Option<wire::NodeHit> {
+        let kept = BTreeSet::from_iter(self.content.lines().map(str::trim).chain([""]));
+        let removed = Vec::from_iter(self.before.content.lines().filter(|line| !kept.contains(line.trim())));
+        if removed.is_empty() {
+            return None;
+        }
+        let versions = rows.versions(self.before.id, Memory::VERSIONS_KEPT_MAX as usize);
+        let mut earlier = versions.into_iter().filter(|old| old.version < self.before.version);
+        let editor = earlier
+            .find(|old| old.content != self.before.content)
+            .map(|old| old.replaced_by);
+        let mut line = views::brief_with(rows, &self.before, now, &[]);
+        line.content = removed.join("\n");
+        line.has_old_label = true;
+        line.editor = editor.map(|editor| editor.0).unwrap_or_default();
+        line.said_at = Some(self.before.updated_at.0);
+        Some(wire::NodeHit {
+            memory: Some(line),
+            ..wire::NodeHit::default()
+        })
+    }
 }
 
 fn rewords_replaced(request: &UpdateMemoryRequest, memory: &Memory, now: Millis) -> bool {
@@ -174,13 +250,13 @@ async fn undo_superseding(call: &Call, id: MemoryId, request: &UpdateMemoryReque
 }
 
 /// Reads the memory, plans the change and proposes it. `proven`: the memory is read as it is after every write that was
-/// acknowledged before. Also gives what it overwrote of somebody else's edit. `None` if the memory has been replaced.
+/// acknowledged before. `None` if the memory has been replaced.
 async fn update_once(
     call: &Call,
     request: UpdateMemoryRequest,
     id: MemoryId,
     proven: bool,
-) -> Result<Option<(Outcome, Vec<plan::Near>, Option<wire::NodeHit>)>, CallError> {
+) -> Result<Option<(Outcome, Vec<plan::Near>)>, CallError> {
     let only_confirms = [&request.label, &request.content, &request.metadata]
         .iter()
         .all(|text| text.is_none())
@@ -198,10 +274,17 @@ async fn update_once(
     }
     let Some(current) = current else {
         return match call.first_outcome().await? {
-            Some(outcome) => Ok(Some((outcome, Vec::new(), None))),
+            Some(outcome) => Ok(Some((outcome, Vec::new()))),
             None => Err(CallError::not_found("memory", &id.to_string())),
         };
     };
+    if request.edits_passage && request.expected_version != Some(current.version) {
+        let conflict = Rejection::VersionConflict {
+            current: current.version,
+        };
+        let first = call.first_outcome().await?.ok_or(conflict)?;
+        return Ok(Some((first, Vec::new())));
+    }
     if only_confirms
         && current.state_at(call.engine.clock.wall()) == State::Closed
         && call.first_outcome().await?.is_none()
@@ -214,33 +297,15 @@ async fn update_once(
     if rewords_replaced(&request, &current, now) && call.first_outcome().await?.is_none() {
         return Ok(None);
     }
-    let mut overwritten = None;
-    if request
-        .content
-        .as_ref()
-        .is_some_and(|content| *content != current.content)
-    {
-        let (caller, old) = (call.clone(), current.clone());
-        let found = call.read_few(move |engine, rows| {
-            let editor = rows.editor_of(&old).filter(|editor| !caller.is_own(editor));
-            Ok(editor.map(|_| super::lines::view(rows, &old, engine.now(rows))))
-        });
-        overwritten = found.await?;
-    }
     let (command, near) = planned(call, request, current).await?;
     let written = call.propose(TenantCommand::UpdateMemory(Box::new(command))).await?;
-    Ok(Some((written.outcome, near, overwritten)))
+    Ok(Some((written.outcome, near)))
 }
 
-/// A label that only quotes the start of the old text would go on showing that text. A shorter one is taken for a title, and stays.
+/// The start of the new text takes the place of a label that the edit has outdated.
 fn following_label(current: &Memory, content: &str) -> Option<String> {
-    let on_one_line = |text: &str| Vec::from_iter(text.split_whitespace()).join(" ");
-    let quoted = on_one_line(current.label.trim_end_matches('…'));
-    let first_line = on_one_line(current.content.trim_start().lines().next()?);
-    let is_statement = quoted.split(' ').count() >= STATEMENT_WORDS_MIN || quoted == first_line.trim_end_matches('.');
-    let is_outdated = on_one_line(&current.content).starts_with(&quoted) && !on_one_line(content).starts_with(&quoted);
-    let label = first_words(content);
-    (is_statement && is_outdated && !current.attributes.is_document() && !label.is_empty()).then_some(label)
+    let is_outdated = !current.attributes.is_document() && label_is_outdated(&current.label, &current.content, content);
+    Some(first_words(content)).filter(|label| is_outdated && !label.is_empty())
 }
 
 async fn planned(

@@ -12,6 +12,7 @@ use waggle_domain::graph::section::SectionLocation;
 use waggle_domain::query::line::{Line, LineState};
 use waggle_domain::query::sections::Written;
 use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::extract::label_is_outdated;
 use waggle_proto::wire;
 pub(super) use waggle_recall::graph::{LINKS_READ_MAX, conflicts_at, similar_names};
 
@@ -71,9 +72,10 @@ pub(super) fn brief_with(rows: TenantRows<'_>, memory: &Memory, at: Millis, conf
     view.is_suggestion = line.state() == LineState::Suggested;
     view.conflicts = conflicts.iter().map(|link| mark(memory.id, link)).collect();
     if memory.text_version > 1 {
-        let mut versions = rows.versions(memory.id, VERSIONS_COMPARED).into_iter();
-        let before_edit = versions.find(|version| version.label != memory.label || version.content != memory.content);
-        view.has_old_label = before_edit.is_none_or(|version| version.label == memory.label);
+        // An edit replaces such a label. One from before format 10, or from an earlier peer, has left it.
+        let versions = rows.versions(memory.id, VERSIONS_COMPARED).into_iter();
+        let mut with_label = versions.take_while(|version| version.label == memory.label);
+        view.has_old_label = with_label.any(|old| label_is_outdated(&memory.label, &old.content, &memory.content));
     }
     view
 }

@@ -49,12 +49,20 @@ pub(super) fn store_twin(history: &mut History, step: &Step) -> Result<()> {
     write(history, step, &twin, json!({}))
 }
 
+/// Its text is exactly that of its statement.
+fn is_own_note(statement: &Statement) -> bool {
+    statement.form == Form::Note && statement.extracted_from.is_none()
+}
+
 /// Gives a note or section a new wording, which it returns. `request` makes the user's words from that.
 pub(super) fn reword(history: &mut History, step: &Step, request: Option<fn(&str) -> String>) -> Result<Statement> {
     let old = history.target(step)?;
     let mut new = history.invent('a', old.form, old.home, step.who);
     new.item.clone_from(&old.item);
     let mut arguments = json!({"node_id": history.id_of(step.who, &old)?, "label": new.text, "content": new.text});
+    if is_own_note(&old) && step.number % 2 == 1 {
+        arguments = json!({"node_id": arguments["node_id"], "label": new.text, "old": old.text, "new": new.text});
+    }
     if let Some(request) = request {
         arguments["request"] = json!(request(&new.text));
     }
@@ -86,9 +94,21 @@ pub(super) fn replace(history: &mut History, step: &Step) -> Result<()> {
 
 pub(super) fn retire(history: &mut History, step: &Step) -> Result<()> {
     let old = history.target(step)?;
-    let arguments = json!({"node_id": history.id_of(step.who, &old)?, "valid_to": "now"});
+    let mut arguments = json!({"node_id": history.id_of(step.who, &old)?, "valid_to": "now"});
+    let model = &history.model;
+    let is_beside = |one: &&Statement| {
+        is_own_note(one) && one.home == old.home && one.item != old.item && model.marks_of(one).is_empty()
+    };
+    let mut retired = vec![old.name.clone()];
+    if step.number % 2 == 1
+        && let Some(other) = model.statements.iter().find(is_beside).cloned()
+        && let Ok(id) = history.id_of(step.who, &other)
+    {
+        arguments["also"] = json!([id]);
+        retired.push(other.name);
+    }
     history.permitted(step.who, old.home, history.agent(step.who, "update_node", arguments))?;
-    history.model.mark(|one| one.name == old.name, Fate::Ended, None);
+    history.model.mark(|one| retired.contains(&one.name), Fate::Ended, None);
     Ok(())
 }
 

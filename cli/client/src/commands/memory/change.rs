@@ -20,7 +20,20 @@ pub struct Edit {
     /// The new text; - reads standard input.
     #[arg(group = "change")]
     content: Option<String>,
-    /// The new title. One that was made from the old text follows the new text.
+    /// Replace only this passage, which the text must have exactly once.
+    #[arg(
+        long,
+        value_name = "PASSAGE",
+        group = "change",
+        requires = "new",
+        conflicts_with = "content",
+        allow_hyphen_values = true
+    )]
+    old: Option<String>,
+    /// What replaces the passage of --old.
+    #[arg(long, value_name = "PASSAGE", requires = "old", allow_hyphen_values = true)]
+    new: Option<String>,
+    /// The new title. Without it, a title goes only if the edit removes one of its words.
     #[arg(long, group = "change")]
     label: Option<String>,
     /// A tag; the given ones replace your earlier ones. May be repeated.
@@ -32,8 +45,11 @@ pub struct Edit {
     /// Retire it now. It stays in the history.
     #[arg(long, group = "change", conflicts_with_all = ["valid_to", "move_to"])]
     retire: bool,
+    /// Retire this memory too, with --retire or --valid-to. May be repeated.
+    #[arg(long, value_name = "ID", conflicts_with_all = ["content", "old", "label", "tags", "move_to"])]
+    also: Vec<String>,
     /// Move it to this project, with the memories that it replaced. It gets a new ID.
-    #[arg(long, value_name = "PROJECT", group = "change", conflicts_with_all = ["content", "label", "tags", "valid_to"])]
+    #[arg(long, value_name = "PROJECT", group = "change", conflicts_with_all = ["content", "old", "label", "tags", "valid_to"])]
     move_to: Option<String>,
     #[command(flatten)]
     client: ClientArgs,
@@ -77,6 +93,13 @@ pub(crate) fn edit(args: &Edit) -> Result<()> {
         args.valid_to.as_deref()
     };
     let mut arguments = json!({"node_id": args.id, "content": content, "label": args.label, "valid_to": valid_to});
+    if args.old.is_some() {
+        arguments["old"] = json!(args.old);
+        arguments["new"] = json!(args.new);
+    }
+    if !args.also.is_empty() {
+        arguments["also"] = json!(args.also);
+    }
     if !args.tags.is_empty() {
         let asked = json!({"node_id": args.id, "max_depth": 0, "include_invalidated": true});
         let (found, _) = client.tool("get_related", &asked)?;
@@ -91,14 +114,22 @@ pub(crate) fn edit(args: &Edit) -> Result<()> {
     let memory: Memory = decode(&data)?;
     print_warnings(&data);
     if let Some(text) = data["overwritten"]["content"].as_str() {
-        print_error(&format!("note: this overwrites a colleague's edit: {text}"));
+        for line in text.lines() {
+            print_error(&format!("removed: {line}"));
+        }
     }
     if !memory.readers.is_empty() {
         print_error(&format!("note: {}", memory.readers));
     }
     let (id, state) = (short_id(&memory.id), super::summary::state(&memory));
     output.show(&data, || {
-        format!("Changed {id}. It is {state}, in version {}.\n", memory.version)
+        let others = data["also_retired"].as_array().map_or(0, Vec::len);
+        let more = if others > 0 {
+            format!(", and {others} more")
+        } else {
+            String::new()
+        };
+        format!("Changed {id}{more}. It is {state}, in version {}.\n", memory.version)
     })
 }
 

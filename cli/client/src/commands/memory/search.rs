@@ -14,7 +14,7 @@ use crate::responses::{Me, Memory, Recall};
 
 #[derive(clap::Args)]
 pub struct Args {
-    /// The question, or words to look for; - reads standard input. "Quoted words" must occur exactly.
+    /// The question, or words to look for; - reads standard input. "Quoted words" must occur exactly. "" lists a project or a period.
     query: String,
     /// Maximum number of results.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u16).range(1..=200))]
@@ -25,6 +25,12 @@ pub struct Args {
     /// Search what held at this time, such as 2026-07-01 or "3 weeks ago".
     #[arg(long, value_name = "TIME", conflicts_with = "all")]
     as_of: Option<String>,
+    /// Only what is from this time on, such as 2026-07-01 or "this week".
+    #[arg(long, value_name = "TIME")]
+    since: Option<String>,
+    /// Only what is from up to and including this time.
+    #[arg(long, value_name = "TIME")]
+    until: Option<String>,
     #[command(flatten)]
     scope: Scope,
     #[command(flatten)]
@@ -43,6 +49,9 @@ pub(super) fn run(args: &Args) -> Result<()> {
     arguments.insert("max_nodes".into(), json!(args.limit));
     arguments.insert("include_invalidated".into(), json!(args.all));
     arguments.insert("as_of".into(), json!(args.as_of));
+    for (name, time) in [("since", &args.since), ("until", &args.until)] {
+        arguments.extend(time.as_ref().map(|time| (name.to_owned(), json!(time))));
+    }
     // The default budget holds about ten hits.
     let mut budget = (args.limit as usize * TOKEN_BUDGET_DEFAULT / 10).max(TOKEN_BUDGET_DEFAULT);
     if is_table {
@@ -72,7 +81,22 @@ pub(super) fn run(args: &Args) -> Result<()> {
         }
     }
     print(&to_text(&recall, &rows, &client.me().unwrap_or_default()))?;
-    if is_cut {
+    for name in data["unknown_names"].as_array().into_iter().flatten() {
+        print_error(&format!("note: no line mentions {}", cell(name)));
+    }
+    let counts = data["total"].as_object().into_iter().flat_map(Map::values);
+    let total: u64 = counts.filter_map(Value::as_u64).sum();
+    if total > 0 {
+        let advice = if total > rows.len() as u64 {
+            "; raise --limit, or narrow the period"
+        } else {
+            ""
+        };
+        print_error(&format!(
+            "note: {} of {total} are shown{advice}",
+            total.min(rows.len() as u64)
+        ));
+    } else if is_cut {
         print_error("more matches did not fit; narrow the search, or raise --limit");
     }
     Ok(())
@@ -100,6 +124,7 @@ fn ranked(recall: &Recall) -> Vec<Memory> {
                 written_as: turn.written_as.clone(),
                 project: turn.project.clone(),
                 shown_name: turn.shown_name.clone(),
+                finished_project: turn.finished_project,
                 ..Memory::default()
             };
             other_sides += side;

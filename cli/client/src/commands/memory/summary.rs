@@ -143,6 +143,12 @@ pub(super) fn hits(memories: &[Memory], me: &Me) -> String {
         if !matches!(memory.state.as_str(), "" | "current") {
             text = format!("[{}] {text}", state(memory));
         }
+        if !memory.replaces.is_empty() {
+            text = format!("[replaces: {}] {text}", one_line(&memory.replaces));
+        }
+        if memory.finished_project {
+            text = format!("[finished project] {text}");
+        }
         if me.restricts(&memory.project) {
             text = format!("[members only] {text}");
         }

@@ -183,6 +183,7 @@ impl Redactable for wire::UpdateMemoryRequest {
             valid_from: _,
             valid_to: _,
             request: _,
+            edits_passage: _,
             attributes,
         } = self;
         redact_attributes(pass, project, attributes.as_mut())?;

@@ -21,6 +21,7 @@ use crate::rpc::views;
 const PERSONAL_PROJECTS_MAX: usize = 100;
 const CONFLICTS_CUT: &str = "conflicts_cut: there are more open conflicts; list_conflicts has them";
 
+#[derive(Clone, Copy)]
 pub(super) struct BriefingRequest {
     pub(super) budget: Budget,
     pub(super) includes_evidence: bool,
@@ -35,15 +36,45 @@ pub(super) async fn handle(
     if request.query.trim().is_empty() && request.scope.project.is_empty() && !call.is_for_team {
         request.personal_projects = Box::pin(personal_projects(call)).await?;
     }
-    let quotes = quotes(call, &request, &fetched).await?;
+    let (reply, quotable) = compose(call, &request, &fetched, asked, Vec::new()).await?;
+    if quotable.is_empty() {
+        return Ok(reply);
+    }
+    let embed = async |quote: Quote| {
+        let vector = call.engine.embedder.for_quote(call.cache_scope(), &quote.text).await;
+        Some((quote, vector?))
+    };
+    let embedded = futures::future::join_all(quotable.into_iter().map(embed)).await;
+    let quotes = embedded.into_iter().flatten().collect();
+    Ok(compose(call, &request, &fetched, asked, quotes).await?.0)
+}
+
+/// Without `quotes`, also returns the sentences that the briefing has room to quote. Embedding those is most of a briefing's cost.
+async fn compose(
+    call: &Call,
+    request: &Request,
+    fetched: &Arc<Fetched>,
+    asked: BriefingRequest,
+    quotes: Vec<(Quote, Vector)>,
+) -> Result<(PrimeReply, Vec<Quote>), CallError> {
+    let mut request = request.clone();
+    let fetched = Arc::clone(fetched);
     call.read(move |engine, rows| {
         request.now = engine.now(rows);
         let index = fetched.index(engine)?;
-        let mut composed = briefing::compose(fetched.source(rows, &index), &request, &quotes, asked.budget);
+        let source = fetched.source(rows, &index);
+        let mut composed = briefing::compose(source, &request, &quotes, asked.budget);
+        let has_query = !request.query.trim().is_empty();
+        let mut quotable = Vec::new();
+        // Only the built-in model can rate them.
+        if quotes.is_empty() && composed.has_room_for_quotes && !has_query && engine.embedder.model().starts_with(MODEL)
+        {
+            quotable = briefing::quotable(source, &request);
+        }
         let briefing = &mut composed.briefing;
         let mut warnings = fetched.warnings(&request, &briefing.recall);
         // Without a query nothing is sought by meaning, and texts without vectors are found like any other.
-        if request.query.trim().is_empty() {
+        if !has_query {
             warnings = Vec::from_iter(fetched.earlier_work.clone());
         }
         if composed.has_more_conflicts {
@@ -52,14 +83,15 @@ pub(super) async fn handle(
         if !asked.includes_evidence {
             briefing.recall.entries.clear();
         }
-        Ok(PrimeReply {
+        let reply = PrimeReply {
             read_at: Some(ReadPoint {
                 shard: fetched.shard.0,
                 applied_index: engine.applied_index(fetched.shard)?,
                 stamp: request.now.0,
             }),
             ..reply(rows, &request, composed, warnings)
-        })
+        };
+        Ok((reply, quotable))
     })
     .await
 }
@@ -78,25 +110,6 @@ async fn personal_projects(call: &Call) -> Result<Option<Vec<String>>, CallError
         Ok(Some(keys))
     })
     .await
-}
-
-/// The sentences that a briefing without a query may quote, embedded. Only the built-in model can rate them.
-async fn quotes(call: &Call, request: &Request, fetched: &Arc<Fetched>) -> Result<Vec<(Quote, Vector)>, CallError> {
-    let embedder = &call.engine.embedder;
-    if !request.query.trim().is_empty() || !embedder.model().starts_with(MODEL) {
-        return Ok(Vec::new());
-    }
-    let (request, fetched) = (request.clone(), Arc::clone(fetched));
-    let quotable = call.read(move |engine, rows| {
-        let index = fetched.index(engine)?;
-        Ok(briefing::quotable(fetched.source(rows, &index), &request))
-    });
-    let embed = async |quote: Quote| {
-        let vector = embedder.for_quote(call.cache_scope(), &quote.text).await;
-        Some((quote, vector?))
-    };
-    let embedded = futures::future::join_all(quotable.await?.into_iter().map(embed)).await;
-    Ok(embedded.into_iter().flatten().collect())
 }
 
 fn reply(rows: TenantRows<'_>, request: &Request, composed: Composed, warnings: Vec<String>) -> PrimeReply {

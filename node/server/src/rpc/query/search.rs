@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use waggle_domain::base::id::{Principal, TurnId};
-use waggle_proto::wire::{self, QueryReply, QueryRequest};
+use waggle_proto::wire::{QueryReply, QueryRequest};
 use waggle_recall::index::TenantIndex;
 use waggle_recall::pipeline::narrowing::{Narrowing, Writer};
 use waggle_recall::pipeline::phrases::{self, Phrases};
@@ -21,7 +21,8 @@ const PHRASE_MISSING: &str = "phrase_not_found: no line has the quoted words exa
 const PHRASE_TOO_COMMON: &str =
     "phrase_too_common: too many lines may have the quoted words, so this is an ordinary search";
 
-const ONLY_LISTED: &str = "queries_not_shown: this list answers the first question; ask any other in a call of its own";
+const ONLY_LISTED: &str =
+    "queries_not_shown: this list answers query alone; ask a different question in a call of its own";
 
 pub(super) async fn handle(call: &Call, message: QueryRequest, reranking: Reranking) -> Result<QueryReply, CallError> {
     super::refuse_blank(&message)?;
@@ -29,6 +30,7 @@ pub(super) async fn handle(call: &Call, message: QueryRequest, reranking: Rerank
     let lists_news = message.lists_news;
     let parses_query = message.parses_query;
     let place = message.place.clone();
+    let others = message.queries.clone();
     let writer = message.writer.clone().map(|writer| Writer {
         authors: writer.authors.into_iter().map(Principal).collect(),
         name: writer.name,
@@ -65,15 +67,31 @@ pub(super) async fn handle(call: &Call, message: QueryRequest, reranking: Rerank
         question.narrowing.clone_from(&queries[0].narrowing);
         let request = question;
 
-        let (found, of_reranking) = rerank::with_model(engine, source, &queries, reranking, |source| {
-            pipeline::search(source, &queries)
-        });
-        if lists_news && let Some(news) = pipeline::news::instead_of(source, &request, &found.recall) {
-            let mut warnings = fetched.warnings(&request, &news.recall);
+        let mut list = None;
+        let mut unknown_names = Vec::new();
+        if lists_news {
+            list = pipeline::news::without_search(source, &request);
+        }
+        let (mut found, mut of_reranking) = Default::default();
+        if list.is_none() {
+            (found, of_reranking) = rerank::with_model(engine, source, &queries, reranking, |source| {
+                pipeline::search(source, &queries)
+            });
+            if lists_news {
+                list = pipeline::news::instead_of(source, &request, &found.recall);
+            }
+            if parses_query {
+                unknown_names = pipeline::names::unknown(source, &request, &others);
+            }
+        }
+        if let Some(list) = list {
+            let mut warnings = fetched.warnings(&request, &list.recall);
             if queries.len() > 1 {
                 warnings.push(ONLY_LISTED.to_owned());
             }
-            let mut listed = hits::of_news(engine, fetched.shard, rows, &request, news, warnings)?;
+            unknown_names.retain(|_| list.is_unanswered);
+            let mut listed = hits::of_list(engine, fetched.shard, rows, &request, list, warnings)?;
+            listed.unknown_names = unknown_names;
             name_groups(&index.read(), &mut listed);
             return Ok(listed);
         }
@@ -87,16 +105,7 @@ pub(super) async fn handle(call: &Call, message: QueryRequest, reranking: Rerank
                 .then(|| PHRASE_TOO_COMMON.to_owned()),
         );
         let mut reply = hits::reply(engine, fetched.shard, rows, &request, found.recall, warnings)?;
-        for (id, count) in found.similar {
-            let is_it = |memory: &wire::Memory| memory.id == id.bytes();
-            if let Some(hit) = reply
-                .nodes
-                .iter_mut()
-                .find(|hit| hit.memory.as_ref().is_some_and(is_it))
-            {
-                hit.similar = count;
-            }
-        }
+        reply.unknown_names = unknown_names;
         if let Some(access) = &deleter {
             forget::keep_deletable(rows, access, &mut reply);
         }
