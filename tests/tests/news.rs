@@ -58,7 +58,7 @@ async fn a_period_lists_what_its_reader_may_see_with_an_import_as_one_line() -> 
     // A question that has an answer keeps it.
     let answered = json!({"query": "When does the pilot start?", "since": "2 days ago"});
     let found = cara.agent("query_graph", answered).await?;
-    assert!(found.contains("1 February") && !found.contains("imported"), "{found}");
+    assert!(found.contains("1 February") && !found.contains("the list"), "{found}");
     Ok(())
 }
 
@@ -123,7 +123,7 @@ async fn many_changes_of_one_writer_leave_room_and_name_the_arguments_that_list_
     let ben = operator.issue("Ben", json!({})).await?;
     let sync = operator.issue("sync", json!({"service": true})).await?;
     let note = ben.store("sales", "Hooli signed an expansion").await?;
-    for number in 100..160 {
+    for number in 100..260 {
         sync.store("support", &format!("Ticket {number} is open")).await?;
     }
     let person = sync.get("/api/me").await?["person"]["id"].clone();
@@ -132,14 +132,14 @@ async fn many_changes_of_one_writer_leave_room_and_name_the_arguments_that_list_
 
     let news = ben.agent("query_graph", json!({"since": "1 day ago"})).await?;
     assert!(news.contains("Hooli") && news.contains("The export ran"), "{news}");
-    assert!(news.contains(" of 60 notes"), "{news}");
+    assert!(news.contains(" of 160 notes"), "{news}");
     let arguments = news
         .lines()
         .find_map(|line| line.split_once("To list them: "))
         .map(|(_, json)| json);
     let arguments = arguments.unwrap_or_default().trim_end_matches(')');
     let opened = ben.agent("query_graph", serde_json::from_str(arguments)?).await?;
-    assert!(opened.contains("Ticket 159") && opened.contains("60 notes"), "{opened}");
+    assert!(opened.contains("Ticket 259") && opened.contains("160 notes"), "{opened}");
     assert!(!opened.contains("Hooli") && !opened.contains("export"), "{opened}");
     for (writer, reader, shown, left_out) in [
         ("me", &ben, "Hooli", "export"),
@@ -162,7 +162,7 @@ async fn many_changes_of_one_writer_leave_room_and_name_the_arguments_that_list_
             .flatten()
             .map(|item| item["count"].as_u64()),
     );
-    assert_eq!(counts, [None, Some(60), None], "{activity}");
+    assert_eq!(counts, [None, Some(160), None], "{activity}");
 
     // A line names the last editor, so a search by them finds it.
     let search = json!({"query": "Hooli expansion", "by": "sync"});

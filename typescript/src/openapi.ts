@@ -2,10 +2,10 @@
 // a5d065069a13068d delete_node
 // 87545ec2ea3f423b get_node
 // 358ad352ac2cc919 get_node_history
-// 9cab94dd24cde69f prime_context
-// b4a0e7c4fd323cbf query_graph
+// f3d3e679a4c13dc6 prime_context
+// 0a11ebc4477c1a67 query_graph
 // 7171b985684f6941 store_node
-// 2bcd9f8fe5984e25 update_node
+// afd9969c32309f30 update_node
 export interface paths {
     "/api/graph/nodes/{node_id}": {
         parameters: {
@@ -385,6 +385,7 @@ export interface components {
             page_status?: string;
             possibly_outdated?: boolean;
             project?: string;
+            replaces?: string;
             score?: number | null;
             source_name?: string;
             state?: string | null;
@@ -454,7 +455,9 @@ export interface components {
             replay_hits: components["schemas"]["TurnHit"][];
             retrieval_mode: string;
             text?: string;
+            total?: components["schemas"]["Total"] | null;
             total_nodes_in_graph: number;
+            unknown_names?: string[];
             warnings?: string[];
             weak?: boolean;
         };
@@ -494,6 +497,7 @@ export interface components {
             said_by?: string;
             submitted_by?: string;
             text?: string;
+            turn_id?: string;
             written_as?: string;
             written_by?: string;
         };
@@ -575,6 +579,11 @@ export interface components {
             receipt?: string;
             session_id?: string;
         };
+        Total: {
+            messages: number;
+            notes: number;
+            sections: number;
+        };
         TurnHit: {
             author?: string;
             content_truncated?: boolean;
@@ -601,6 +610,7 @@ export interface components {
             access_count?: number | null;
             agent_id?: string;
             aliases?: components["schemas"]["Alias"][];
+            also_retired?: string[];
             audience: string;
             author?: string;
             branch?: string;
@@ -849,6 +859,7 @@ export interface operations {
                     strict_scope?: boolean;
                     tags?: string[];
                     token_budget?: number;
+                    until?: string | null;
                 };
             };
         };
@@ -930,12 +941,15 @@ export interface operations {
         requestBody: {
             content: {
                 "application/json": {
+                    also?: string[] | null;
                     confirm?: boolean;
                     content?: string | null;
                     expected_version?: number | null;
                     label?: string | null;
                     metadata?: Record<string, never> | null;
+                    new?: string | null;
                     node_id: string;
+                    old?: string | null;
                     reason?: string;
                     reopen?: boolean;
                     request?: string | null;

@@ -49,8 +49,8 @@
 // ea57bc28d5ba0c16 memory_capabilities
 // 1916f03446435a78 memory_replay
 // 5e3fceb504234426 name_authors
-// 9cab94dd24cde69f prime_context
-// b4a0e7c4fd323cbf query_graph
+// f3d3e679a4c13dc6 prime_context
+// 0a11ebc4477c1a67 query_graph
 // cbf27528e262029a read_audit_chain
 // 4abe36366adecbab recall_for_prompt
 // dc4fd60ae64e7590 remove_pages
@@ -1819,6 +1819,7 @@ export interface components {
             page_status?: string;
             possibly_outdated?: boolean;
             project?: string;
+            replaces?: string;
             score?: number | null;
             source_name?: string;
             state?: string | null;
@@ -2062,7 +2063,9 @@ export interface components {
             replay_hits: components["schemas"]["TurnHit"][];
             retrieval_mode: string;
             text?: string;
+            total?: components["schemas"]["Total"] | null;
             total_nodes_in_graph: number;
+            unknown_names?: string[];
             warnings?: string[];
             weak?: boolean;
         };
@@ -2224,6 +2227,7 @@ export interface components {
             said_by?: string;
             submitted_by?: string;
             text?: string;
+            turn_id?: string;
             written_as?: string;
             written_by?: string;
         };
@@ -2425,6 +2429,11 @@ export interface components {
             name: string;
             result?: unknown;
             scopes?: string[];
+        };
+        Total: {
+            messages: number;
+            notes: number;
+            sections: number;
         };
         TranscriptCapabilities: {
             ageing: boolean;
@@ -4436,6 +4445,7 @@ export interface operations {
                     strict_scope?: boolean;
                     tags?: string[];
                     token_budget?: number;
+                    until?: string | null;
                 };
             };
         };
