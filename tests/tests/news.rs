@@ -139,7 +139,10 @@ async fn many_changes_of_one_writer_leave_room_and_name_the_arguments_that_list_
         .map(|(_, json)| json);
     let arguments = arguments.unwrap_or_default().trim_end_matches(')');
     let opened = ben.agent("query_graph", serde_json::from_str(arguments)?).await?;
-    assert!(opened.contains("Ticket 259") && opened.contains("160 notes"), "{opened}");
+    assert!(
+        opened.contains("Ticket 259") && opened.contains("160 notes"),
+        "{opened}"
+    );
     assert!(!opened.contains("Hooli") && !opened.contains("export"), "{opened}");
     for (writer, reader, shown, left_out) in [
         ("me", &ben, "Hooli", "export"),

@@ -86,6 +86,10 @@ impl Lines<'_> {
         };
         marks.extend(state.map(str::to_owned));
         marks.extend((memory.state == "scheduled").then(|| format!("from {}", date(memory.valid_from))));
+        let planned_end = memory
+            .valid_to
+            .filter(|_| !matches!(memory.state.as_str(), "closed" | EARLIER_VERSION));
+        marks.extend(planned_end.map(|end| format!("ends {}", date(end))));
         let open = memory.conflicts.iter().filter(|conflict| !conflict.resolved);
         marks.extend(
             open.take(1)

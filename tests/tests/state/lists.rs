@@ -160,3 +160,30 @@ async fn a_list_of_rules_counts_only_rules_and_a_colleagues_week_has_only_that_w
     assert!(lines(&week).len() == 1 && week.contains("buoys"), "{week}");
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_period_shows_a_backdated_replacement_and_a_planned_end() -> Result<()> {
+    let office = Office::start().await?;
+    let (ben, cara) = (&office.ben, &office.cara);
+    let old = json!({"label": "Old tariff", "valid_from": "2025-03-01"});
+    let old = store(ben, "A berth costs 29 euros", old).await?;
+    let backdated = json!({"valid_from": "2025-11-01", "supersedes": [old]});
+    store(ben, "A berth costs 34 euros", backdated).await?;
+    let closure = store(ben, "The lock is closed", json!({"valid_to": "2099-01-15"})).await?;
+
+    let week = cara.agent("query_graph", json!({"since": "7 days ago"})).await?;
+    assert!(
+        week.contains("replaces: Old tariff]") && week.contains("34 euros"),
+        "{week}"
+    );
+    assert!(!week.contains("29 euros") && week.contains("whole: 2 notes"), "{week}");
+    assert!(week.contains("ends 2099-01-15]"), "{week}");
+    let march = json!({"since": "2025-03-01", "until": "2025-03-31"});
+    let march = cara.agent("query_graph", march).await?;
+    assert!(march.contains("29 euros") && !march.contains("34 euros"), "{march}");
+
+    let too_early = json!({"node_id": closure, "valid_to": "2025-01-01"});
+    let refusal = ben.tool("update_node", too_early).await.unwrap_err();
+    assert!(refusal.to_string().contains("ends the memory at once"), "{refusal}");
+    Ok(())
+}

@@ -196,7 +196,8 @@ pub fn compose(source: Source<'_>, request: &Request, quotes: &[(Quote, Vector)]
 fn has_own_notes<'c>(request: &Request, mut memories: impl Iterator<Item = &'c Candidate>) -> bool {
     let has_project = !request.scope.project_key().is_empty();
     memories.any(|Candidate { summary, .. }| {
-        !summary.is_from_chat() && !summary.is_section() && !(has_project && summary.is_everywhere)
+        let is_own = !has_project || !summary.is_everywhere;
+        is_own && !summary.is_from_chat() && !summary.is_section()
     })
 }
 

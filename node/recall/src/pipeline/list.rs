@@ -9,13 +9,13 @@ use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::base::kind::{Kind, Role};
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::permissions::Permissions;
-use waggle_domain::graph::memory::State;
+use waggle_domain::graph::memory::{Memory, State};
 use waggle_language::passage::PassageFinder;
 
 use super::repeats::FOLDED_MIN;
 use super::request::Context;
 use super::result::{Body, Entry, Group, GroupKind, Recall, Total};
-use super::{Empty, candidates, empty, excerpt, select};
+use super::{Empty, candidates, empty, excerpt, select, successors};
 use crate::index::{Filter, Hit, IndexAnswer, Items, StateFilter};
 use crate::project::{self, Candidate};
 
@@ -80,19 +80,30 @@ pub(super) fn of(cx: &Context<'_>, period: Option<(Millis, Millis)>) -> List {
     }
 
     let mut more = listed.len() > request.limit;
+    let mut placed = BTreeSet::from_iter(listed.iter().map(|one| one.memory.id));
     let mut entries = Vec::new();
     let mut times = BTreeMap::new();
     for Listed { memory, at } in listed.into_iter().take(request.limit) {
         let Some(mut memory) = cx.memory(memory.id) else {
             continue;
         };
+        let mut replaces = None;
+        if has_start
+            && let Some(successor) = successor_from(cx, &memory, at)
+            && placed.insert(successor.id)
+        {
+            replaces = Some(memory.label).filter(|label| *label != successor.label);
+            memory = successor;
+        }
         let hit = Hit::implied(Item::Memory(memory.id), 1.0);
         if samples.contains(&memory.id) {
             memory.content = PassageFinder::default().excerpt(&memory.content, SAMPLE_BYTES);
         } else {
             times.insert(hit.item, at);
         }
-        entries.push(Entry::new(hit, Body::Memory(select::memory_hit(cx, memory, false))));
+        let mut body = select::memory_hit(cx, memory, false);
+        body.replaces = replaces;
+        entries.push(Entry::new(hit, Body::Memory(body)));
     }
 
     let mut turns = newest_turns(cx, &filter, request.limit + 1);
@@ -130,6 +141,13 @@ pub(super) fn of(cx: &Context<'_>, period: Option<(Millis, Millis)>) -> List {
         times,
         takes_turns,
     }
+}
+
+/// What replaced `old` at the time `at`. If that note is backdated, the period would otherwise have only the old value.
+fn successor_from(cx: &Context<'_>, old: &Memory, at: Millis) -> Option<Memory> {
+    let id = old.superseded_by.filter(|_| old.valid_to == Some(at))?;
+    let successor = successors::successor_of(cx, old.id)?;
+    (successor.id == id && cx.request.covers(Item::Memory(id))).then_some(successor)
 }
 
 /// The total of what the search itself has listed: a type, a tag, a place or a phrase.

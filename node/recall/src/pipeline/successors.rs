@@ -71,7 +71,7 @@ pub(super) fn substitute(cx: &Context<'_>, hits: &mut Vec<Hit>, labels: &mut Lab
 }
 
 /// A successor that was deleted or retired, or that the caller cannot read, ends the way.
-fn successor_of(cx: &Context<'_>, id: MemoryId) -> Option<Memory> {
+pub(super) fn successor_of(cx: &Context<'_>, id: MemoryId) -> Option<Memory> {
     let mut chain = order::successors(cx, id);
     let open = chain.find(|memory| memory.state_at(cx.request.now) != State::Closed)?;
     Some(open).filter(|memory| cx.holds(memory) && cx.is_in_scope(memory) && cx.has_type(memory))
