@@ -74,7 +74,7 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
     if new.valid_to.is_some_and(|to| to <= new.valid_from) {
         let mut why = format!("must lie after valid_from ({})", new.valid_from);
         // Today's date means its first moment, which is before every note of today.
-        if new.valid_from < tx.now {
+        if tx.format >= FormatVersion::TENTH && new.valid_from < tx.now {
             why += "; \"now\" ends the memory at once";
         }
         return Err(Rejection::Invalid { field: "valid_to", why });
