@@ -1,4 +1,4 @@
-//! Applies a curator's operations, and takes them back. Nothing here deletes or closes an explicit memory.
+//! Applies a curator's operations, and takes them back. Nothing here deletes an explicit memory.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ use crate::graph::transcript::Turn;
 use crate::state::command::ResolveConflict;
 use crate::state::curation::{
     Curate, CuratedLink, NOTE, OPERATIONS_MAX, REPLACED, REWORDED, TAG, UndoCuration, is_by_curator, is_curated,
-    is_extracted, is_only_curated,
+    is_extracted, is_only_curated, yields_to,
 };
 use crate::state::outcome::{Outcome, Rejection, Remembered, StoredMemory};
 use crate::state::tables::{Row, TenantKey};
@@ -161,12 +161,14 @@ fn add_link(
         if !is_curated(&source) || has_conflict(tx, source.id, target.id) {
             return None;
         }
+        let yields =
+            tx.format >= FormatVersion::TENTH && relationship == Relationship::Updates && yields_to(&target, &source);
         if let Some(rival) = rival_of(tx, target.id) {
             if !is_open(&rival, tx.now) || has_conflict(tx, source.id, rival.id) {
                 return None;
             }
             (target, relationship) = (rival, Relationship::Contradicts);
-        } else if !is_extracted(&target) && !is_curated(&target) {
+        } else if !is_extracted(&target) && !is_curated(&target) && !yields {
             relationship = Relationship::Contradicts;
         } else if last_asserted(tx, &target) > read_until {
             // An old conversation does not replace what was said after it.

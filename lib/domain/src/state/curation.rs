@@ -2,7 +2,7 @@
 
 use crate::base::id::{LinkId, MemoryId, TenantId, TurnId};
 use crate::base::kind::{Confidence, Relationship};
-use crate::graph::attributes::{Category, Provenance, tags};
+use crate::graph::attributes::{Category, Placement, Provenance, tags};
 use crate::graph::memory::{ChangeReason, Memory, Version};
 use crate::state::command::{NewEvidence, Remember};
 use crate::state::tables::typed::TenantRows;
@@ -36,7 +36,8 @@ pub struct Curate {
     /// The session's `curated_turns` before and after. If it is not the first, another curator was faster, and nothing
     /// happens. `None` in a write that waits for approval.
     pub progress: Option<(u32, u32)>,
-    /// Between new and stored memories. `updates` closes an extracted or curated target, and only contradicts an explicit one.
+    /// Between new and stored memories. `updates` closes an extracted or curated target, and one that [`yields_to`] its source.
+    /// It only contradicts any other.
     pub links: Vec<CuratedLink>,
     /// Memories that were extracted from `turns`, to be closed.
     pub retired: Vec<MemoryId>,
@@ -117,6 +118,13 @@ pub fn is_curated(memory: &Memory) -> bool {
     is_unedited(memory, Provenance::Curated)
 }
 
+/// Whether a memory that was stored on purpose gives way to a curator's note. The note must be a person's own words, and nobody may
+/// have pinned or edited the memory. A document changes only with its file.
+pub fn yields_to(stored: &Memory, note: &Memory) -> bool {
+    let is_protected = stored.attributes.placement() == Placement::Pinned || stored.text_version > 1;
+    note.attributes.has(Provenance::User) && !is_protected && !stored.attributes.is_document()
+}
+
 /// Whether the rules found it in a turn.
 pub fn is_extracted(memory: &Memory) -> bool {
     is_unedited(memory, Provenance::Extracted)
@@ -133,6 +141,13 @@ pub fn is_only_curated(memory: &Memory) -> bool {
 }
 
 impl TenantRows<'_> {
+    /// Whether a curator has replaced a memory by one that has all of its words.
+    pub fn is_rewording(&self, later: MemoryId, earlier: MemoryId) -> bool {
+        let link = self.link_of(later, Relationship::Updates, earlier);
+        let resolution = link.and_then(|link| link.resolution);
+        resolution.is_some_and(|resolution| resolution.note == REWORDED)
+    }
+
     /// The previous version of a memory whose last change was its retirement.
     pub fn before_retirement(&self, memory: &Memory) -> Option<Version> {
         match self.get(TenantKey::Version(memory.id, memory.version.checked_sub(1)?))? {

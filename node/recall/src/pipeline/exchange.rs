@@ -25,7 +25,7 @@ const ANALYSED_BYTES_MAX: usize = 600;
 
 /// A turn, unless it was said after the time that is asked about. The index lets those pass for `known_at`.
 pub(super) fn read(cx: &Context<'_>, id: TurnId) -> Option<Turn> {
-    let turn = cx.turn(id)?;
+    let turn = super::tastes::without_others(cx, cx.turn(id)?)?;
     (cx.request.known_at.is_none() || turn.observed_at <= cx.request.at()).then_some(turn)
 }
 
@@ -100,9 +100,9 @@ pub(super) fn hit(cx: &Context<'_>, mut turn: Turn, superseded: bool) -> TurnHit
     let memories: Vec<Memory> = memories.collect();
     let named = memories.iter().filter(|memory| cx.may_name(memory));
     let parts = &memories[..memories.len().min(PARTS_MAX)];
-    // The index takes a suggestion for ended although it lives on in a rule.
-    let lives_on =
-        |memory: &Memory| cx.rows.line(memory).continued_in().is_some() && !cx.ended().has_ended(&turn, memory);
+    // The index takes a memory for ended although it lives on in a rule, or in other words.
+    let has_heir = |memory: &Memory| memory.superseded_by.is_some() || cx.rows.line(memory).continued_in().is_some();
+    let lives_on = |memory: &Memory| has_heir(memory) && !cx.ended().has_ended(&turn, memory);
     let superseded = (superseded && !parts.iter().any(lives_on)) || matching_part_ended(cx, &turn, parts);
     let superseded = superseded || super::withdrawn::remove_or_mark(cx, &mut turn);
     let mut is_condensed = false;

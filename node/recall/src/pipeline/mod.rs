@@ -31,6 +31,7 @@ mod sharing;
 mod statement;
 mod stretch;
 mod successors;
+mod tastes;
 mod thread;
 mod weak;
 mod withdrawn;

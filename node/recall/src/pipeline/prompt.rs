@@ -19,6 +19,7 @@ use super::request::Context;
 use super::result::{Body, Entry, TurnHit};
 use super::routine;
 use super::stretch::Stretch;
+use super::tastes;
 use super::thread::{Outcome, Thread};
 use crate::briefing::{is_others_taste, is_worth_telling};
 use crate::durability::Rating;
@@ -135,6 +136,7 @@ pub(super) fn keep_close(cx: &Context<'_>, floor: f32, hits: &mut Vec<Hit>, outd
         Vec::new()
     };
     let diagnosis = first_diagnosis(cx, hits, floor);
+    let written = close_among_written(cx, hits, floor);
     let floor = floor.max(BEST_SHARE * hits.iter().map(|hit| closeness(cx, hit)).fold(0.0, f32::max));
     let replaced = hits
         .iter()
@@ -143,12 +145,31 @@ pub(super) fn keep_close(cx: &Context<'_>, floor: f32, hits: &mut Vec<Hit>, outd
     hits.retain(|hit| {
         position += 1;
         closeness(cx, hit) >= floor
+            || written.contains(&hit.item)
             || revisions.contains(&hit.item)
             || diagnosis == Some(hit.item)
             || (position == 1 && replaced.is_some())
     });
     hits.sort_by_key(|hit| Some(hit.item) != diagnosis);
     diagnosis.is_some()
+}
+
+/// Somebody has asked the same before, word for word. No document or note can be as close as that question, so they are compared only
+/// with each other.
+fn close_among_written(cx: &Context<'_>, hits: &[Hit], floor: f32) -> Vec<Item> {
+    let mut close = Vec::new();
+    for hit in hits {
+        if let Item::Memory(id) = hit.item
+            && closeness(cx, hit) >= floor
+            && !hit.superseded
+            && cx.memory(id).is_some_and(|memory| !is_extracted(&memory))
+        {
+            close.push((hit.item, closeness(cx, hit)));
+        }
+    }
+    let best = close.iter().map(|(_, closeness)| *closeness).fold(0.0, f32::max);
+    close.retain(|(_, closeness)| *closeness >= BEST_SHARE * best);
+    close.into_iter().map(|(item, _)| item).collect()
 }
 
 /// An error is diagnosed once. Those who meet it later quote it word for word, but their conversations only say that it was mended. If
@@ -221,7 +242,10 @@ pub(super) fn keep_useful(cx: &Context<'_>, entries: &mut Vec<Entry>) {
                             .iter()
                             .filter_map(start)
                             .any(|start| shown.contains(&start));
+                    let is_of_taste =
+                        is_extracted(&hit.memory) && entry.hit.turns.iter().any(|turn| tastes::is_stated_in(cx, *turn));
                     !is_bare
+                        && !is_of_taste
                         && !is_repeat
                         && is_worth_telling(cx.source, &hit.memory)
                         && !is_others_taste(cx.rows, cx.request, &hit.memory)

@@ -16,6 +16,7 @@ use super::request::Context;
 use super::result::{Body, Entry, TurnHit};
 use super::stretch::{Exchange, Stretch, Terms};
 use super::{episodes, excerpt, exchange, order};
+use crate::briefing::is_others_taste;
 use crate::index::{Filter, Items};
 
 /// The size for which the following ones are meant. They grow with a larger one.
@@ -194,7 +195,8 @@ fn notes(cx: &Context<'_>, stretch: &Stretch, hits: &[MemoryId]) -> Vec<Memory> 
             && Some(cx.time_of(memory)) > ended_at
             && Terms::of(cx, &memory.content, stretch.turn.id).cohesion(&stretch.subject) >= NOTE_COHESION
     });
-    let found = revisions.chain(later).filter(|memory| cx.is_in_scope(memory));
+    let is_for_reader = |memory: &Memory| cx.is_in_scope(memory) && !is_others_taste(cx.rows, cx.request, memory);
+    let found = revisions.chain(later).filter(is_for_reader);
     let by_time: BTreeMap<_, Memory> = found.map(|memory| ((cx.time_of(&memory), memory.id), memory)).collect();
     let older = by_time.len().saturating_sub(NOTES_MAX);
     by_time.into_values().skip(older).collect()

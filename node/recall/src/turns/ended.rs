@@ -4,10 +4,11 @@ use std::ops::Range;
 
 use waggle_domain::base::kind::{Kind, Role};
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::Provenance;
 use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::graph::transcript::Turn;
-use waggle_domain::state::curation::{is_extracted, is_only_curated};
+use waggle_domain::state::curation::{is_extracted, is_from_chat, is_only_curated};
 use waggle_domain::state::tables::Form;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::correction::Correction;
@@ -17,6 +18,8 @@ use waggle_language::text::cues::informative_terms;
 
 /// Memories of one turn, and evidence records of one memory, that are examined.
 const PARTS_MAX: usize = 32;
+/// Successors of one memory that are followed.
+const REWORDINGS_MAX: usize = 8;
 /// Reading sentences is costly, and a direct answer comes first.
 const QUOTING_BYTES_MAX: usize = 300;
 
@@ -69,9 +72,56 @@ impl Ended<'_> {
     pub(crate) fn has_ended(self, turn: &Turn, memory: &Memory) -> bool {
         let continuation = self.rows.line(memory).continuation();
         let memory = continuation.as_ref().unwrap_or(memory);
-        // Notes are reworded all the time, which says nothing about the episodes that they cite.
-        let is_note = is_only_curated(memory) && CODING_CLIENTS.contains(&turn.scope.agent_id.as_str());
-        !is_note && (memory.state_at(self.at) == State::Closed || self.is_corrected(turn, memory))
+        if memory.state_at(self.at) == State::Closed {
+            return !self.is_restated(turn, memory);
+        }
+        self.is_corrected(turn, memory)
+    }
+
+    /// Whether a curator has closed a memory only to say the same in its own words, and those words still hold.
+    fn is_restated(self, turn: &Turn, closed: &Memory) -> bool {
+        if closed.superseded_by.is_none() {
+            return self.has_note_on_its_passage(turn, closed);
+        }
+        let mut earlier = closed.clone();
+        for _ in 0..REWORDINGS_MAX {
+            let Some(later) = earlier.superseded_by.and_then(|id| self.rows.resolved(id)) else {
+                return false;
+            };
+            let cites_turn = later.attributes.has(Provenance::Curated) && turn.memories.contains(&later.id);
+            if !cites_turn && !self.rows.is_rewording(later.id, earlier.id) {
+                return false;
+            }
+            if self.holds(turn, &later) {
+                return true;
+            }
+            earlier = later;
+        }
+        false
+    }
+
+    /// A curator may also retire what the rules have extracted, and write its note beside it.
+    fn has_note_on_its_passage(self, turn: &Turn, retired: &Memory) -> bool {
+        if !is_from_chat(retired) || self.rows.was_dismissed(retired) {
+            return false;
+        }
+        let passages = self.source_ranges(turn, retired);
+        let overlaps = |cited: &Range<usize>| {
+            passages
+                .iter()
+                .any(|own| own.start < cited.end && cited.start < own.end)
+        };
+        self.memories(turn).iter().any(|note| {
+            note.attributes.has(Provenance::Curated)
+                && self.source_ranges(turn, note).iter().any(overlaps)
+                && (self.holds(turn, note) || (note.superseded_by.is_some() && self.is_restated(turn, note)))
+        })
+    }
+
+    fn holds(self, turn: &Turn, memory: &Memory) -> bool {
+        let continuation = self.rows.line(memory).continuation();
+        let memory = continuation.as_ref().unwrap_or(memory);
+        memory.state_at(self.at) != State::Closed && !self.is_corrected(turn, memory)
     }
 
     /// Whether an edit has given a memory another value than the one that it took from a turn.

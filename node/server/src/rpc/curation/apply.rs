@@ -22,8 +22,8 @@ use waggle_recall::briefing::Page;
 
 use super::evidence::Sources;
 use super::notes::{
-    KEEPS_TYPED, NOT_A_NOTE, check_not_retired, check_removal, confirmation, demotion, new_memory, retirement,
-    was_corrected,
+    KEEPS_TYPED, NOT_A_NOTE, check_not_retired, check_removal, confirmation, demotion, new_memory, relationship_to,
+    retirement, was_corrected,
 };
 use super::{POSITIONS_MAX, header_at, session_of};
 use crate::call::Call;
@@ -181,7 +181,7 @@ fn check(rows: TenantRows<'_>, scope: Scope, request: &Apply, page: &Page, now: 
                 }
                 let words = words_of(&new.content);
                 for old in &replaced {
-                    let link = link(new.id, old.id, Relationship::Updates);
+                    let link = link(new.id, old.id, relationship_to(&sources, add, old));
                     reworded.extend(
                         words_of(&old.content)
                             .iter()

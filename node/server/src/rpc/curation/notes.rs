@@ -3,14 +3,14 @@
 use std::cell::Cell;
 
 use serde_json::json;
-use waggle_domain::base::kind::{Confidence, Role};
+use waggle_domain::base::kind::{Confidence, Relationship, Role};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::{Category, MemoryAttributes, Placement, Provenance};
 use waggle_domain::graph::episode::Activity;
 use waggle_domain::graph::memory::{Memory, State, VectorDraft};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::command::{NewEvidence, NewMemory};
-use waggle_domain::state::curation::{DEMOTED, NoteChange, TAG, is_curated};
+use waggle_domain::state::curation::{DEMOTED, NoteChange, TAG, is_curated, is_extracted};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::deleted::is_deleted;
 use waggle_language::extract::first_words;
@@ -123,6 +123,17 @@ pub(super) fn demotion(note: &Memory, room: &Cell<usize>) -> Result<NoteChange, 
         return Err("the page has room for this rule");
     }
     Ok(NoteChange::Demote)
+}
+
+/// Only what a person has typed about a memory that was stored on purpose replaces that memory. Other evidence opens a conflict.
+pub(super) fn relationship_to(sources: &Sources<'_>, add: &Add, old: &Memory) -> Relationship {
+    let quote = sources.find(add.turn_index, &add.quote);
+    let is_typed = quote.is_ok_and(|quote| quote.authority_on(&old.content) == Authority::Typed);
+    if is_typed || is_extracted(old) || is_curated(old) {
+        Relationship::Updates
+    } else {
+        Relationship::Contradicts
+    }
 }
 
 /// Removes from `replaced` what the evidence cannot replace.
