@@ -137,6 +137,18 @@ impl fmt::Display for TooManyPieces {
 
 impl std::error::Error for TooManyPieces {}
 
+impl Extraction {
+    /// For a text that was read in its speaker's local time, moves each start and end to UTC. A due date is a day, and stays.
+    pub fn shift_moments(&mut self, millis: i64) {
+        for draft in &mut self.drafts {
+            let stated = draft.statement.ends.iter_mut().map(|end| &mut end.at);
+            for moment in stated.chain([&mut draft.valid_from, &mut draft.valid_to]) {
+                *moment = moment.map(|at| at.plus(millis));
+            }
+        }
+    }
+}
+
 /// The memories of one turn. Waggle's own output in a message is skipped.
 pub fn extract(input: &ExtractInput<'_>) -> Extraction {
     extract_into(Collected::default(), input)

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use waggle_config::limits::MESSAGE_BYTES_MAX;
+use waggle_domain::base::id::TurnId;
 use waggle_domain::base::kind::{Origin, Role};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::{PASTED, VectorDraft};
@@ -82,7 +83,14 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
             .find(|(s, _)| *s == speaker)
             .map_or("", |(_, text)| text.as_str())
     };
-    let extraction = extracted(&call, text_of(Speaker::User), text_of(Speaker::Assistant), observed_at).await?;
+    let extraction = extracted(
+        &call,
+        text_of(Speaker::User),
+        text_of(Speaker::Assistant),
+        ids[0],
+        observed_at,
+    )
+    .await?;
 
     // One request, so that a sentence and the memory extracted from it share their vector.
     let of_turn = |(_, role, _, text): &(Speaker, Role, &str, String)| passages::turn_texts(*role, text);
@@ -173,13 +181,16 @@ pub(super) fn checked_moment(given: Option<i64>, now: Millis) -> Result<Millis, 
     Ok(at)
 }
 
-/// Extraction takes up to 50 ms for the longest texts, so it runs beside the async threads.
+/// Extraction takes up to 50 ms for the longest texts, so it runs beside the async threads. "Tomorrow" counts from the day of the
+/// speaker, whose time zone is that of the turn `first`.
 pub(super) async fn extracted(
     call: &Call,
     user: &str,
     assistant: &str,
+    first: TurnId,
     observed_at: Millis,
 ) -> Result<Extraction, CallError> {
+    let local_time = first.local_time(observed_at);
     let (user, assistant, author) = (user.to_owned(), assistant.to_owned(), call.principal.0.clone());
     call.engine
         .with_text(&call.flow, user.len() + assistant.len(), move |_| {
@@ -187,9 +198,10 @@ pub(super) async fn extracted(
                 user_message: &user,
                 assistant_response: &assistant,
                 author: &author,
-                observed_at,
+                observed_at: local_time,
             };
             let mut extraction = extract(&input);
+            extraction.shift_moments(observed_at.0 - local_time.0);
             // A speaker's name does not introduce a quotation.
             let (_, words) = speaker::split(&user);
             let own = " ".repeat(user.len() - words.len()) + &unquoted(words);

@@ -174,7 +174,10 @@ async fn remember(
 ) -> Result<bool, CallError> {
     let observed_at = blocks.observed_at();
     let answer = if is_episode { "" } else { blocks.assistant.text() };
-    let mut extraction = observe::extracted(call, blocks.user.text(), answer, observed_at).await?;
+    let Some(first) = blocks.turns.first() else {
+        return Ok(true);
+    };
+    let mut extraction = observe::extracted(call, blocks.user.text(), answer, first.id, observed_at).await?;
     if is_episode {
         let own = typed(blocks.user.text());
         extraction.drafts.retain(|draft| {
