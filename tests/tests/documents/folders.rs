@@ -92,7 +92,8 @@ async fn git_chooses_and_dates_the_pages_and_a_shallow_clone_changes_no_date() -
         let days = [0, 1].map(|page| listed["pages"][page]["date"].as_str().and_then(|at| at.get(..10)));
         assert_eq!(days, expected, "{folder}");
     }
-    let left_out = json!({"draft": 1, "ignored_by_git": 1});
+    office.write("wiki/CLAUDE.md", "Run the linter.")?;
+    let left_out = json!({"draft": 1, "ignored_by_git": 1, "instructions_for_agents": 1});
     assert_eq!(office.import("wiki").await?["left_out"], left_out);
     Ok(())
 }

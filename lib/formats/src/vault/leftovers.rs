@@ -40,13 +40,30 @@ const EXPORT_KEYS: [&str; 10] = [
     "left_out",
 ];
 
+/// The front matter by which a coding client files a note of its own memory. It says nothing that the note's text does not.
+const CLIENT_KEYS: [&str; 5] = ["name", "description", "type", "metadata", "originSessionId"];
+
+fn is_clients_note(note: &Note) -> bool {
+    let mut places = note.front.get("metadata").into_iter().chain([&note.front]);
+    let has_type = places.any(|place| {
+        matches!(
+            place.text_of("type"),
+            Some("user" | "feedback" | "project" | "reference")
+        )
+    });
+    let has_text = note.body.content.as_deref().is_some_and(|text| !text.trim().is_empty());
+    has_type && has_text && note.text("name").is_some() && note.text("description").is_some()
+}
+
 /// The non-empty front matter that maps to no field, as `key: value` lines.
 pub(super) fn properties(note: &Note) -> Option<String> {
     let Yaml::Map(entries) = &note.front else { return None };
+    let is_clients = is_clients_note(note);
     let mut lines = Vec::new();
     for (key, value) in entries {
         let key = key.as_str();
         let known = matches!(key, "tags" | "edges" | super::RULES_FOR)
+            || (is_clients && CLIENT_KEYS.contains(&key))
             || (SCALAR_KEYS.contains(&key) && value.text().is_some())
             || (note.layout != Layout::Freeform && EXPORT_KEYS.contains(&key));
         if !known && let Some(text) = flattened(value) {

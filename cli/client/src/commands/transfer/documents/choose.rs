@@ -20,6 +20,9 @@ const NO_DOCUMENT: &str = "is no document; those are Markdown, text, reStructure
 /// Such a file may be `salaries.xlsx`, so a folder's are read only on request.
 pub(crate) const FURTHER_KINDS: [&str; 4] = ["pptx", "xlsx", "csv", "vtt"];
 
+/// A coding client loads such a file by itself, and its agent would read the page a second time.
+const INSTRUCTION_FILES: [&str; 4] = ["AGENTS.md", "CLAUDE.md", "CLAUDE.local.md", "GEMINI.md"];
+
 /// Why a file is not read, with the format that would be.
 fn refusal(path: &str) -> String {
     let newer = match convert::extension(path).as_str() {
@@ -207,11 +210,14 @@ impl Chosen {
         let is_lock = entry.file_name().to_string_lossy().starts_with("~$");
         ensure!(Syntax::of(path).is_some() && !is_lock, refusal(path));
         ensure!(kind.is_file(), "is a link or another special file");
+        let has_page = self.stored.contains(&super::paths::composed(path));
+        if self.is_named && !has_page && INSTRUCTION_FILES.iter().any(|name| entry.file_name() == *name) {
+            self.skipped.leave_out("instructions_for_agents");
+            return Ok(());
+        }
         let kind = convert::extension(path);
         ensure!(
-            !FURTHER_KINDS.contains(&kind.as_str())
-                || self.kinds.contains(&kind)
-                || self.stored.contains(&super::paths::composed(path)),
+            !FURTHER_KINDS.contains(&kind.as_str()) || self.kinds.contains(&kind) || has_page,
             "is read only with --include {kind}, or when it is imported alone"
         );
         self.add_file(path, &entry.path())
