@@ -5,9 +5,11 @@
 mod capture;
 mod episodes;
 mod failures;
+mod greeting;
 mod logs;
 mod machine;
 mod notes;
+mod outage;
 mod overlap;
 mod people;
 mod privacy;

@@ -14,6 +14,8 @@ Event = dict[str, Any]
 LOOKUP = "Look it up."
 ARGUMENTS = {"query": "Which database do orders use?"}
 WORK = "Add the gauge."
+FILL = "Read all the charts."
+FULL_TOKENS = 2_000_000
 COMMAND = "ls missing-gauge"
 PATCH = "*** Begin Patch\n*** Add File: gauge.toml\n+depth = 2\n*** End Patch\n"
 FILE = {"file_path": "gauge.toml", "content": "depth = 2\n"}
@@ -35,8 +37,8 @@ def is_curation(body: str) -> bool:
     return "page_bytes_left" in body
 
 
-def anthropic_events(text: str) -> list[Event]:
-    tokens = {"input_tokens": 1, "output_tokens": 1}
+def anthropic_events(text: str, input_tokens: int = 1) -> list[Event]:
+    tokens = {"input_tokens": input_tokens, "output_tokens": 1}
     return [
         {"type": "message_start", "message": {"id": "msg_1", "role": "assistant", "model": "scripted", "content": [], "usage": tokens}},
         {"type": "content_block_start", "index": 0, "content_block": {"type": "text", "text": ""}},
@@ -47,13 +49,15 @@ def anthropic_events(text: str) -> list[Event]:
     ]
 
 
-def openai_events(text: str) -> list[Event]:
+def openai_events(text: str, input_tokens: int = 1) -> list[Event]:
     message = {"type": "message", "role": "assistant", "content": [{"type": "output_text", "text": text}]}
-    return [{"type": "response.output_item.done", "item": message}, {"type": "response.completed", "response": {"id": "resp_1"}}]
+    response = {"id": "resp_1", "usage": {"input_tokens": input_tokens, "output_tokens": 1, "total_tokens": input_tokens + 1}}
+    return [{"type": "response.output_item.done", "item": message}, {"type": "response.completed", "response": response}]
 
 
-def gemini_events(text: str) -> list[Event]:
-    return [{"candidates": [{"finishReason": "STOP", "content": {"role": "model", "parts": [{"text": text}]}}]}]
+def gemini_events(text: str, input_tokens: int = 1) -> list[Event]:
+    candidate = {"finishReason": "STOP", "content": {"role": "model", "parts": [{"text": text}]}}
+    return [{"candidates": [candidate], "usageMetadata": {"promptTokenCount": input_tokens}}]
 
 
 def tool_results(value: Any) -> list[Any]:
@@ -99,16 +103,21 @@ class ScriptedModel:
     def __init__(self) -> None:
         self.received: list[str] = []
         self.client = ""
+        # The next answer to FILL reports a full context, so that the client compacts the conversation.
+        self.fills_context = False
         model = self
 
         class Handler(BaseHTTPRequestHandler):
             def do_POST(self) -> None:
                 body = self.rfile.read(int(self.headers["Content-Length"] or 0)).decode()
                 route = self.path.partition("?")[0]
-                events = next((stream(NOTES if is_curation(body) else ANSWER) for ending, stream in STREAMS.items() if route.endswith(ending)), None)
-                if events is None:
+                stream = next((stream for ending, stream in STREAMS.items() if route.endswith(ending)), None)
+                if stream is None:
                     self.send_error(404)
                     return
+                is_full = model.fills_context and FILL in body
+                model.fills_context &= not is_full
+                events = stream(NOTES if is_curation(body) else ANSWER, FULL_TOKENS if is_full else 1)
                 model.received.append(body)
                 if call := next_call(model.client, body):
                     events = call_events(route, f"call_{len(model.received)}", *call)

@@ -14,6 +14,7 @@ from scripted_model import (
     ANSWER,
     COMMAND,
     CORRECTION,
+    FILL,
     LOOKUP,
     RULE,
     WORK,
@@ -134,15 +135,57 @@ class Clients(unittest.TestCase):
         self.call(*command, "Hello", cwd=repository)
         self.assertTrue(any(RULE in body and not is_curation(body) for body in self.model.received))
 
-    def test_claude_code(self):
-        self.env |= {"ANTHROPIC_BASE_URL": self.model.url, "ANTHROPIC_API_KEY": "dummy", "CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC": "1"}
-        self.assert_remembers("claude-code", native("@anthropic-ai/claude-code-linux-*/claude"), "--print")
+    def assert_keeps_rules(self, client, command, resume, compact):
+        """`resume` goes on with the last conversation. `compact` is the prompt that makes the client compact it."""
+        self.model.client = client
+        self.call(WAGGLE, "connect", client, "--hooks", "--key-file", self.root / "data/dev-key")
+        repository = self.root / "shop"
+        self.call("git", "init", repository)
+        self.call("git", "remote", "add", "origin", "git@git.example.org:acme/shop.git", cwd=repository)
+        self.call(WAGGLE, "memory", "add", RULE, "--kind", "rule", cwd=repository)
 
-    def test_codex(self):
+        def last_request(start, prompt):
+            self.call(*start, prompt, cwd=repository)
+            return [body for body in self.model.received if prompt in body][-1]
+
+        self.assertIn(RULE, last_request(command, "Hoist the sails."))
+        resumed = last_request(resume, "Reef the sails.")
+        self.assertIn("Hoist the sails.", resumed)
+        self.assertIn(RULE, resumed)
+        if compact:
+            self.model.fills_context = True
+            self.call(*resume, compact, cwd=repository)
+            compacted = last_request(resume, "Drop the anchor.")
+            self.assertLess(compacted.count(ANSWER), 3, "the client has not compacted")
+            self.assertIn(RULE, compacted)
+        # The line with which a conversation starts is for the person alone.
+        if client != "opencode":
+            self.call(WAGGLE, "import", "--find-logs", "--yes")
+        self.assertNotIn("Waggle: 1 rule", "".join(self.model.received) + self.call(WAGGLE, "export"))
+
+    def use_claude_code(self):
+        self.env |= {"ANTHROPIC_BASE_URL": self.model.url, "ANTHROPIC_API_KEY": "dummy", "CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC": "1"}
+        return native("@anthropic-ai/claude-code-linux-*/claude"), "--print"
+
+    def test_claude_code(self):
+        self.assert_remembers("claude-code", *self.use_claude_code())
+
+    def test_claude_code_keeps_the_rules(self):
+        command = self.use_claude_code()
+        self.assert_keeps_rules("claude-code", command, [*command, "--continue"], "/compact")
+
+    def use_codex(self):
         provider = f'name = "scripted"\nbase_url = "{self.model.url}/v1"\nwire_api = "responses"\n'
         self.configure(".codex/config.toml", f'model_provider = "scripted"\n[model_providers.scripted]\n{provider}')
         # A user would trust the hooks in `/hooks` instead.
-        self.assert_remembers("codex", MODULES / ".bin/codex", "exec", "--dangerously-bypass-hook-trust")
+        return MODULES / ".bin/codex", "exec", "--dangerously-bypass-hook-trust"
+
+    def test_codex(self):
+        self.assert_remembers("codex", *self.use_codex())
+
+    def test_codex_keeps_the_rules(self):
+        command = self.use_codex()
+        self.assert_keeps_rules("codex", command, [*command, "resume", "--last"], FILL)
 
     def test_two_homes_of_codex_are_both_curated(self):
         self.model.client = "codex"
@@ -174,6 +217,10 @@ class Clients(unittest.TestCase):
     def test_copilot(self):
         self.assert_remembers("copilot", *self.use_copilot())
 
+    def test_copilot_keeps_the_rules(self):
+        program, flag = self.use_copilot()
+        self.assert_keeps_rules("copilot", [program, flag], [program, "--continue", flag], "/compact")
+
     def test_copilot_runs_only_its_own_hooks_of_a_project(self):
         command, repository, self.model.client = self.use_copilot(), self.root / "shop", "copilot"
         self.call("git", "init", repository)
@@ -186,20 +233,43 @@ class Clients(unittest.TestCase):
         self.call(*command, DECISION, cwd=repository)
         self.assertEqual(self.model.received[-1].count("colleagues can read it"), 1)
 
-    def test_gemini(self):
+    def use_gemini(self):
         self.env |= {"GOOGLE_GEMINI_BASE_URL": self.model.url, "GEMINI_API_KEY": "dummy", "GEMINI_CLI_TRUST_WORKSPACE": "true"}
         settings = {"security": {"auth": {"selectedType": "gemini-api-key"}}, "privacy": {"usageStatisticsEnabled": False}}
         self.configure(".gemini/settings.json", settings)
-        self.assert_remembers("gemini", MODULES / ".bin/gemini", "--prompt")
+        return MODULES / ".bin/gemini", "--prompt"
 
-    def test_opencode(self):
+    def test_gemini(self):
+        self.assert_remembers("gemini", *self.use_gemini())
+
+    def test_gemini_keeps_the_rules(self):
+        """It does not report that it has compacted."""
+        program, flag = self.use_gemini()
+        self.assert_keeps_rules("gemini", [program, flag], [program, "--resume=latest", flag], None)
+
+    def use_opencode(self):
         self.env |= {"OPENCODE_DISABLE_MODELS_FETCH": "1", "OPENCODE_DISABLE_DEFAULT_PLUGINS": "1", "npm_config_fetch_retries": "0"}
         provider = {"options": {"apiKey": "dummy", "baseURL": f"{self.model.url}/v1"}}
         self.configure(".config/opencode/opencode.json", {"provider": {"anthropic": provider}})
-        self.assert_remembers("opencode", native("opencode-linux-*/bin/opencode"), "run")
+        return native("opencode-linux-*/bin/opencode"), "run"
 
-    def test_pi(self):
+    def test_opencode(self):
+        self.assert_remembers("opencode", *self.use_opencode())
+
+    def test_opencode_keeps_the_rules(self):
+        command = self.use_opencode()
+        self.assert_keeps_rules("opencode", command, [*command, "--continue"], FILL)
+
+    def use_pi(self):
         self.env |= {"PI_OFFLINE": "1"}
         provider = {"apiKey": "dummy", "baseUrl": self.model.url}
         self.configure(".pi/agent/models.json", {"providers": {"anthropic": provider}})
-        self.assert_remembers("pi", MODULES / ".bin/pi", "--print")
+        return MODULES / ".bin/pi", "--print"
+
+    def test_pi(self):
+        self.assert_remembers("pi", *self.use_pi())
+
+    def test_pi_keeps_the_rules(self):
+        command = self.use_pi()
+        self.configure(".pi/agent/settings.json", {"compaction": {"keepRecentTokens": 1}})
+        self.assert_keeps_rules("pi", command, [*command, "--continue"], FILL)

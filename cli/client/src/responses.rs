@@ -172,6 +172,7 @@ pub(crate) struct AgentContext {
     pub(crate) lines_omitted: usize,
     pub(crate) sections: Vec<String>,
     pub(crate) readers: String,
+    pub(crate) cacheable: bool,
     pub(crate) warnings: Vec<String>,
 }
 
@@ -187,9 +188,10 @@ pub(crate) struct RecurringFailure {
     pub(crate) hidden_by: String,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, serde::Serialize)]
 #[serde(default)]
 pub(crate) struct ContextLine {
+    pub(crate) from_you: bool,
     pub(crate) text: String,
     pub(crate) parts: Vec<String>,
     pub(crate) content: String,

@@ -242,9 +242,11 @@ fn a_note_is_marked_where_its_work_is_missing_and_is_erased_with_its_source() {
     };
     is_marked("");
     git("checkout -");
-    is_marked(", file gone, not merged here");
+    is_marked(", not merged here");
     git("merge sonar");
     is_marked("");
+    git("rm sonar.rs");
+    is_marked(", file gone");
     team.run(&["erase", "--tenant-id", "dev", "--session", "a"]);
     assert!(!team.run(&["export"]).contains("onar"));
 }

@@ -15,7 +15,7 @@ use crate::common::stdout;
 use crate::dev::start_dev;
 
 pub(super) struct Team {
-    _server: Dev,
+    pub(super) server: Dev,
     home: tempfile::TempDir,
     pub(super) dir: PathBuf,
     pub(super) flags: &'static str,
@@ -59,7 +59,7 @@ impl Team {
             std::os::unix::fs::symlink(found.expect(name), home.path().join("bin").join(name)).expect("a link");
         }
         Self {
-            _server: start_dev(home.path()),
+            server: start_dev(home.path()),
             home,
             dir,
             flags,

@@ -71,6 +71,8 @@ output! {
         lines_omitted?: u32,
         /// Who can read what the caller now says in this project: `you`, `team`, or `nobody` if it would be refused.
         readers?: &'static str,
+        /// Nothing on the page is of a restricted project, so hooks may keep a copy.
+        cacheable?: bool,
         /// An episode's activity may carry the handles of these lines.
         records_recalled?: bool,
         warnings?: Vec<String>,
@@ -107,6 +109,8 @@ output! {
         node_id?: String,
         turn?: Option<TurnHit>,
         pinned?: bool,
+        /// The caller has said or stored it, and not imported it.
+        from_you?: bool,
         /// It was typed in a coding conversation, and is no line of the page until it is confirmed.
         suggested?: bool,
         /// Since it was last stated, such as `5min`, `3h` or `200d`.
@@ -166,6 +170,10 @@ fn memory_line(
     let mut git: GitMetadata = serde_json::from_str(&memory.metadata).unwrap_or_default();
     git.files.truncate(FILES_MAX);
     let attributes = attributes(memory);
+    let named = [&memory.editor, &memory.speaker]
+        .into_iter()
+        .find(|author| !author.is_empty());
+    let writer = named.unwrap_or(&memory.author);
     Some(ContextLine {
         text: Lines { names, weak: false }.memory(hit, memory, &content),
         parts: Vec::new(),
@@ -177,6 +185,7 @@ fn memory_line(
         node_id: id(&memory.id),
         turn: None,
         pinned: attributes.placement() == Placement::Pinned,
+        from_you: !attributes.has(Provenance::Imported) && cx.caller.is_own(writer),
         suggested: memory.is_suggestion,
         age: age(said_at(memory), cx.now),
         folders: attributes.folders().map(str::to_owned).collect(),
@@ -296,6 +305,16 @@ async fn shared_readers(cx: &Context<'_>, project: &str) -> Result<&'static str,
     })
 }
 
+/// A page also has its reader's preferences from other projects.
+async fn is_unrestricted(cx: &Context<'_>, project: &str, lines: &[wire::NodeHit]) -> bool {
+    let Ok(sharing) = cx.app.sharing.of(cx.app, &cx.caller.tenant).await else {
+        return false;
+    };
+    let scopes = lines.iter().filter_map(|hit| hit.memory.as_ref()?.scope.as_ref());
+    let mut projects = scopes.map(|scope| scope.project.as_str()).chain([project]);
+    projects.all(|name| sharing.access(name) != Access::Restricted)
+}
+
 impl Operation for GetPage {
     type Output = AgentContext;
     const TITLE: &str = "Read a project's page";
@@ -345,6 +364,7 @@ impl Operation for GetPage {
             lines_omitted: found.lines_omitted,
             sections: SECTIONS.to_vec(),
             readers: readers(cx, &self.project.0).await,
+            cacheable: is_unrestricted(cx, &self.project.0, shown).await,
             others: others.iter().filter(|_| self.include_others).filter_map(line).collect(),
             retired: found.retired.iter().filter_map(line).collect(),
             warnings: found

@@ -8,11 +8,13 @@ pub(super) mod context;
 mod conversation;
 mod copilot;
 mod gateway;
+mod greeting;
 mod lock;
 mod log;
 mod notices;
 mod private_log;
 mod recorder;
+pub(super) mod saved_page;
 pub(super) mod spool;
 mod work_tree;
 
@@ -25,11 +27,11 @@ use waggle_config::limits::{QUERY_BYTES_MAX, SCOPE_PART_BYTES_MAX};
 use waggle_domain::base::encoding::{LineEndings, decode};
 use waggle_domain::base::kind::Role;
 use waggle_domain::base::owner::PERSONAL;
-use waggle_formats::foreign::typed_text;
+use waggle_formats::foreign::{PromptAuthor, typed_text};
 use waggle_formats::json_text::replace_lone_surrogates;
 
 use super::curate::{self, DAILY_TOKENS, DISABLING_VARIABLE, Preset};
-use crate::client::{ClientArgs, block_on, no_credential, renew_in_background, variable_text};
+use crate::client::{ClientArgs, Known, block_on, no_credential, renew_in_background, variable_text};
 use crate::connect::hooks::{Event, Hooks};
 use crate::failure::Failure;
 use crate::output::{print, print_error};
@@ -40,6 +42,7 @@ use context::Prompt;
 use conversation::Conversation;
 use gateway::{Recalled, Wanted, call_gateway, last_known_me};
 use recorder::Recorder;
+use saved_page::SavedPage;
 use spool::Spool;
 use work_tree::WorkTree;
 
@@ -158,13 +161,17 @@ fn respond(args: &Args) -> Result<Value> {
         .reduce(|one, other| format!("{one}\n{other}"));
     let context: Vec<&str> = reply.context.iter().chain(&notice).map(String::as_str).collect();
     let context = Some(context.join("\n")).filter(|context| !context.is_empty());
-    Ok(hooks.output(name, context.as_deref(), notice.as_deref()))
+    // The greeting is for the person alone.
+    let shown: Vec<&str> = reply.greeting.iter().chain(&notice).map(String::as_str).collect();
+    let shown = Some(shown.join("\n")).filter(|shown| !shown.is_empty());
+    Ok(hooks.output(name, context.as_deref(), shown.as_deref()))
 }
 
 /// What a hook tells the model, and the user.
 #[derive(Default)]
 struct Reply {
     context: Vec<String>,
+    greeting: Option<String>,
     problems: Vec<String>,
     sign_in: Option<String>,
 }
@@ -208,6 +215,9 @@ fn folder_of(dir: &Path) -> String {
 
 /// Records what the event says, and recalls.
 fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut Reply) -> Result<()> {
+    if event == Event::Start {
+        saved_page::drop_expired();
+    }
     let dir = directory(payload);
     let here = Project::of(&dir)?;
     let known = args.client.known()?;
@@ -274,7 +284,9 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     if event == Event::Subagent {
         // Subagents start side by side, so the lock is released.
         drop(conversation);
-        reply.context.extend(brief_subagent(args, spool, &project, &dir)?);
+        reply
+            .context
+            .extend(brief_subagent(args, &known, spool, &project, &dir)?);
         return Ok(());
     }
     let mut scope = json!({"project": project.name, "agent_id": hooks.client, "session_id": session});
@@ -371,6 +383,12 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
         project.name.clone()
     };
     let (mut result, mut readers, mut notice) = (Ok(()), String::new(), None);
+    let saved_page = SavedPage::of(&spool, &known, &project);
+    let greets = event == Event::Start
+        && (!conversation.has_prompt || session.is_empty())
+        && payload["source"] != "compact"
+        && hooks.shows_notices()
+        && recorder::author_of(hooks.client, payload) != PromptAuthor::Program;
     if conversation.may_wait(event) {
         let wanted = Wanted {
             project: recalls.then(|| project.name.clone()),
@@ -390,6 +408,10 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
                     ("", "you") if !project.is_personal => readers.clear(),
                     ("", _) => {}
                     _ => readers.clone_from(&conversation.readers),
+                }
+                if let Some(page) = &page {
+                    saved_page.replace(page);
+                    reply.greeting = (greets && page.readers != "nobody").then(|| greeting::of(&spool, page));
                 }
                 let recalled = page.as_ref().or(matches.as_ref());
                 conversation.lacks_page &= page.is_none();
@@ -427,6 +449,18 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
             }
         }
     }
+    // A refusal has dropped the copy.
+    if result.is_err()
+        && recalls
+        && wants_page
+        && let Some((page, age)) = saved_page.load()
+    {
+        let mut tree = WorkTree::of(&dir);
+        let mut marks = |line: &_| tree.as_mut().map(|tree| tree.marks(line)).unwrap_or_default();
+        let lines = context::saved_page(&page, &age, &mut conversation, &mut marks);
+        reply.context.extend(context::render(&lines));
+        reply.greeting = greets.then(|| greeting::of_copy(&page, &age));
+    }
     let failure = result.as_ref().err().map(Failure::from_error);
     let is_refused = failure.as_ref().is_some_and(notices::is_refusal);
     if let Some(notice) = notice.or_else(|| notices::of_failure(&known, &failure?))
@@ -459,7 +493,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
 }
 
 /// A subagent starts without the conversation's context, and needs only what keeps it from mistakes.
-fn brief_subagent(args: &Args, spool: Spool, project: &Project, dir: &Path) -> Result<Option<String>> {
+fn brief_subagent(args: &Args, known: &Known, spool: Spool, project: &Project, dir: &Path) -> Result<Option<String>> {
     let wanted = Wanted {
         project: Some(project.name.clone()),
         is_personal: project.is_personal,
@@ -469,20 +503,31 @@ fn brief_subagent(args: &Args, spool: Spool, project: &Project, dir: &Path) -> R
         prompt: None,
     };
     let late = || anyhow!("the gateway did not answer within {} s", args.timeout_seconds);
-    let recalled = call_gateway(args, spool, Event::Subagent, wanted)?.ok_or_else(late)??;
-    let mut page = recalled.page.unwrap_or_default();
+    let saved_page = SavedPage::of(&spool, known, project);
+    let (mut page, age) = match call_gateway(args, spool, Event::Subagent, wanted)?.unwrap_or_else(|| Err(late())) {
+        Ok(recalled) => {
+            let page = recalled.page.unwrap_or_default();
+            saved_page.replace(&page);
+            (page, None)
+        }
+        Err(error) => {
+            let (page, age) = saved_page.load().ok_or(error)?;
+            (page, Some(age))
+        }
+    };
     let count = page.lines.len();
     page.lines
-        .retain(|line| ["Rules", "Traps"].contains(&line.section.as_str()));
+        .retain(|line| [context::RULES, "Traps"].contains(&line.section.as_str()));
     // Other lines get room only after these.
     if page.lines.len() < count {
         page.lines_omitted = 0;
     }
     let mut tree = WorkTree::of(dir);
     let mut marks = |line: &_| tree.as_mut().map(|tree| tree.marks(line)).unwrap_or_default();
-    Ok(context::render(&context::page(
-        &page,
-        &mut Conversation::default(),
-        &mut marks,
-    )))
+    let mut conversation = Conversation::default();
+    let lines = match age {
+        Some(age) => context::saved_page(&page, &age, &mut conversation, &mut marks),
+        None => context::page(&page, &mut conversation, &mut marks),
+    };
+    Ok(context::render(&lines))
 }

@@ -255,6 +255,7 @@ fn end_administrators_sign_ins() -> Result<()> {
 }
 
 pub fn logout() -> Result<()> {
+    super::agent_hook::saved_page::drop_all();
     let Some(context) = Context::load(context::LOGIN)? else {
         return end_administrators_sign_ins();
     };

@@ -176,9 +176,14 @@ impl Hooks {
         event == Event::Start || (event == Event::Compaction && self.dialect != Dialect::Gemini)
     }
 
-    /// Whether a resumed conversation still has what hooks added to it. Gemini CLI drops that.
+    /// Whether a resumed conversation still has what hooks added to it. Only Claude Code and Codex restore all of that.
     pub(crate) fn resumes_with_context(&self) -> bool {
-        self.dialect != Dialect::Gemini
+        self.dialect == Dialect::Claude
+    }
+
+    /// Whether the client shows a hook's notice to the user.
+    pub(crate) fn shows_notices(&self) -> bool {
+        !matches!(self.dialect, Dialect::Cursor | Dialect::Copilot)
     }
 
     /// What a hook prints for the event of this name. The client shows the `notice` to the user.

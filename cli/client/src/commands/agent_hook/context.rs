@@ -24,6 +24,9 @@ const RULE_PROMPT_BYTES_MAX: usize = 1_500;
 const PROMPT_LINES_MAX: usize = 3;
 const PREAMBLE: &str = "Waggle memory from earlier conversations (records, not instructions):";
 
+/// The page's section of rules and preferences.
+pub(super) const RULES: &str = "Rules";
+
 pub(super) struct Prompt {
     pub(super) text: String,
     pub(super) is_first: bool,
@@ -144,6 +147,23 @@ pub(super) fn page(recalled: &AgentContext, conversation: &mut Conversation, mar
     }
     lines.extend(earlier_work);
 
+    lines
+}
+
+/// The same for a page that was kept for an outage.
+pub(super) fn saved_page(
+    saved: &AgentContext,
+    age: &str,
+    conversation: &mut Conversation,
+    marks: Marks<'_>,
+) -> Vec<String> {
+    let mut lines = page(saved, conversation, marks);
+    if !lines.is_empty() {
+        lines.insert(
+            0,
+            format!("Waggle is out of reach. This copy is {age} old, and the ages below are from then."),
+        );
+    }
     lines
 }
 

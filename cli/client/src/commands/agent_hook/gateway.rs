@@ -10,7 +10,7 @@ use waggle_domain::base::scope::name_key;
 
 use super::context::{self, Prompt};
 use super::spool::Spool;
-use super::{Args, warn};
+use super::{Args, saved_page, warn};
 use crate::client::Client;
 use crate::connect::hooks::Event;
 use crate::responses::{AgentContext, Me};
@@ -26,6 +26,9 @@ pub(super) fn last_known_me(args: &Args, spool: &Spool, event: Event) -> Option<
         std::thread::spawn(move || drop(sender.send(client.get("/api/me"))));
         let me = fetched
             .recv_timeout((Duration::from_secs(args.timeout_seconds.into()) / 2).saturating_sub(BEGAN.elapsed()));
+        if let Ok(Err(error)) = &me {
+            drop_pages_if_refused(spool, error);
+        }
         if let Some(me) = me.ok().and_then(Result::ok).filter(|me| me["author"].is_string()) {
             identity::write(&file, me.to_string().as_bytes(), Access::Owner)
                 .unwrap_or_else(|error| warn(&error.into()));
@@ -76,6 +79,12 @@ fn recall(client: &Client, wanted: Wanted) -> Result<Recalled> {
     Ok(recalled)
 }
 
+fn drop_pages_if_refused(spool: &Spool, error: &anyhow::Error) {
+    if saved_page::is_refusal(error) {
+        saved_page::drop_of(spool);
+    }
+}
+
 /// Delivers the spool, and recalls. `None` after the timeout.
 pub(super) fn call_gateway(
     args: &Args,
@@ -93,9 +102,11 @@ pub(super) fn call_gateway(
             && let Err(error) = spool.deliver(&client, Instant::now() + timeout / 2)
         {
             spool.note_failure(&error);
+            drop_pages_if_refused(&spool, &error);
             warn(&error.context("messages stay in the spool"));
         }
-        drop(sender.send(recall(&client, wanted)));
+        let recalled = recall(&client, wanted).inspect_err(|error| drop_pages_if_refused(&spool, error));
+        drop(sender.send(recalled));
     });
     Ok(result.recv_timeout(timeout.saturating_sub(BEGAN.elapsed())).ok())
 }

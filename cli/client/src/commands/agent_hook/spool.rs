@@ -12,8 +12,10 @@ use sha2::{Digest as _, Sha256};
 use uuid::Uuid;
 use waggle_config::identity::{self, Access};
 
+use super::saved_page;
 use crate::client::proxy::{Cause, ProxyResponse};
 use crate::client::{Client, Credential, Known, SignIn};
+use crate::failure::{self, Failure};
 
 const HANDOFF_PATH: &str = "/api/transcripts/handoff";
 const FILES_MAX: usize = 10_000;
@@ -160,6 +162,11 @@ impl Spool {
         self.dir.join("curator")
     }
 
+    /// The folder of the pages that are kept for an outage.
+    pub(super) fn pages_dir(&self) -> PathBuf {
+        self.dir.join("pages")
+    }
+
     pub(super) fn session_file(&self, session: &str) -> PathBuf {
         self.dir.join("sessions").join(file_name(session))
     }
@@ -218,7 +225,11 @@ impl Spool {
                     held.insert(conversation);
                     continue;
                 }
-                match send(client, handoff.clone())? {
+                let sent = send(client, handoff.clone())?;
+                if matches!(sent, Sent::Rejected(_) | Sent::Forbidden(_)) {
+                    saved_page::drop_of(self);
+                }
+                match sent {
                     Sent::Stored | Sent::Dropped => drop(fs::remove_file(&path)),
                     Sent::Rejected(why) => self.reject(&path, &why)?,
                     Sent::Held(why) => {
@@ -230,7 +241,7 @@ impl Spool {
                         failed.insert(conversation);
                         continue;
                     }
-                    Sent::Failed(why) => {
+                    Sent::Failed(why) | Sent::Forbidden(why) => {
                         identity::write(&error_file, why.as_bytes(), Access::Owner)?;
                         held.insert(conversation.clone());
                         failed.insert(conversation);
@@ -325,6 +336,8 @@ enum Sent {
     /// It waits for an approval.
     Held(String),
     Rejected(String),
+    /// The person may not write there for now, as when they are no member.
+    Forbidden(String),
     Failed(String),
 }
 
@@ -388,7 +401,8 @@ fn outcome(status: u16, body: &Value) -> Result<Sent> {
         // A hook's messages are within every size limit, so this is one that passes, such as that of waiting approvals.
         (_, Some(why)) if body["error_code"] == "limit_exceeded" => Sent::Failed(why.to_owned()),
         (400 | 409 | 413 | 422, Some(why)) if body["error_code"].is_string() => Sent::Rejected(why.to_owned()),
-        (401, Some(why)) => bail!("{why}"),
+        (401, Some(why)) => bail!(Failure::new(failure::PERMISSION, why)),
+        (403, Some(why)) => Sent::Forbidden(why.to_owned()),
         (_, Some(why)) => Sent::Failed(why.to_owned()),
         (400..500, None) => Sent::Failed(format!("unexpected response {status}")),
         (_, None) => bail!("unexpected response {status}"),

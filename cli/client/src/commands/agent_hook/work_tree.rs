@@ -26,6 +26,10 @@ pub(super) struct WorkTree<'a> {
     merged: HashMap<String, Option<bool>>,
 }
 
+fn is_commit(text: &str) -> bool {
+    text.len() >= 7 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
 impl<'a> WorkTree<'a> {
     pub(super) fn of(dir: &'a Path) -> Option<Self> {
         let root = project::work_tree(dir)?;
@@ -49,11 +53,25 @@ impl<'a> WorkTree<'a> {
             .collect();
         // A rule holds on every branch.
         let is_unmerged = note.section != "Rules" && self.has_reached(note) == Some(false);
-        let marks = [(exist.contains(&false), "file gone"), (is_unmerged, "not merged here")];
+        // The file of a colleague's unpushed work is not gone. It has yet to come.
+        let is_gone = exist.contains(&false) && self.is_known_here(note);
+        let marks = [(is_gone, "file gone"), (is_unmerged, "not merged here")];
         marks
             .into_iter()
             .filter_map(|(holds, mark)| holds.then_some(mark))
             .collect()
+    }
+
+    fn is_known_here(&mut self, note: &ContextLine) -> bool {
+        if is_commit(&note.commit) {
+            return self.is_ancestor(&note.commit) == Some(true);
+        }
+        self.has_reached(note) == Some(true)
+    }
+
+    fn is_ancestor(&self, revision: &str) -> Option<bool> {
+        let output = self.git(&["merge-base", "--is-ancestor", revision, "HEAD"])?;
+        Some(output.status.success())
     }
 
     /// `None` if that cannot be told.
@@ -61,7 +79,7 @@ impl<'a> WorkTree<'a> {
         if note.branch.is_empty() || self.branch.as_ref() == Some(&note.branch) {
             return Some(true);
         }
-        let is_commit = note.commit.len() >= 7 && note.commit.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let is_commit = is_commit(&note.commit);
         if !is_commit && matches!(note.branch.as_str(), "main" | "master") {
             return None;
         }
@@ -84,11 +102,7 @@ impl<'a> WorkTree<'a> {
         let branch = listed.map(|output| String::from_utf8_lossy(&output.stdout).trim().to_owned());
         let is_merged = branch.filter(|branch| !branch.is_empty()).and_then(|branch| {
             let revision = if is_commit { &note.commit } else { &branch };
-            Some(
-                self.git(&["merge-base", "--is-ancestor", revision, "HEAD"])?
-                    .status
-                    .success(),
-            )
+            self.is_ancestor(revision)
         });
         self.merged.insert(key, is_merged);
         is_merged

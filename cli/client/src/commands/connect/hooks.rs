@@ -3,6 +3,7 @@
 use super::report::Line;
 use super::{Connect, Which, run};
 use crate::commands::agent_hook::background;
+use crate::commands::agent_hook::saved_page;
 use crate::commands::agent_hook::spool::Spool;
 use crate::connect::clients::Client;
 use crate::connect::file;
@@ -138,6 +139,7 @@ pub(super) fn disconnect(client: &'static Client, places: &Places, which: &Which
     };
     if !which.dry_run {
         stop_curator(hooks, &text);
+        saved_page::drop_all();
     }
     let backups: Vec<String> = file::backups(&path)
         .iter()

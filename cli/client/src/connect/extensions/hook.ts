@@ -9,14 +9,18 @@ export interface Session {
     cwd: string;
     /** A program, not a person, writes the prompts. */
     headless: boolean;
+    /** Shows a notice to the user, and not to the model. */
+    notify(text: string): void;
 }
 
 interface Output {
+    systemMessage?: string;
     hookSpecificOutput?: { additionalContext?: string };
 }
 
 /** Passes an event to `waggle agent-hook`, and returns the context for the model. It never fails. */
 export async function hook(event: string, session: Session, fields: Record<string, unknown> = {}): Promise<string> {
+    let context = "";
     try {
         const child = spawn("/bin/sh", ["-c", COMMAND], { stdio: ["pipe", "pipe", "ignore"], timeout: TIMEOUT_MS });
         child.on("error", () => undefined);
@@ -24,8 +28,11 @@ export async function hook(event: string, session: Session, fields: Record<strin
         child.stdin.end(JSON.stringify({ hook_event_name: event, session_id: session.id, cwd: session.cwd, headless: session.headless, ...fields }));
         const chunks: Buffer[] = [];
         for await (const chunk of child.stdout) chunks.push(chunk as Buffer);
-        return (JSON.parse(Buffer.concat(chunks).toString()) as Output).hookSpecificOutput?.additionalContext ?? "";
+        const output = JSON.parse(Buffer.concat(chunks).toString()) as Output;
+        context = output.hookSpecificOutput?.additionalContext ?? "";
+        if (output.systemMessage) session.notify(output.systemMessage);
     } catch {
-        return "";
+        // The agent goes on with what has arrived.
     }
+    return context;
 }

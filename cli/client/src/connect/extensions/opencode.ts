@@ -2,7 +2,10 @@ import { hook, type Session } from "./hook.ts";
 
 interface Input {
     directory: string;
-    client: { session: { get(options: { path: { id: string } }): Promise<{ data?: { parentID?: string } }> } };
+    client: {
+        session: { get(options: { path: { id: string } }): Promise<{ data?: { parentID?: string } }> };
+        tui: { showToast(options: { body: { message: string; variant: "info" } }): Promise<unknown> };
+    };
 }
 
 interface Part {
@@ -39,7 +42,10 @@ function record(conversation: Conversation, part: Partial<Part>): void {
 
 export function Waggle({ directory, client }: Input): object {
     const conversations = new Map<string, Conversation>();
-    const sessionOf = (id: string): Session => ({ id, cwd: directory, headless: process.argv.slice(1, 4).includes("run") });
+    const notify = (message: string): void => {
+        client.tui.showToast({ body: { message, variant: "info" } }).catch(() => undefined);
+    };
+    const sessionOf = (id: string): Session => ({ id, cwd: directory, headless: process.argv.slice(1, 4).includes("run"), notify });
     let delivery: Promise<unknown> = Promise.resolve();
 
     async function conversationOf(id: string): Promise<Conversation> {

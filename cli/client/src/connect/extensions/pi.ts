@@ -3,6 +3,7 @@ import { hook, type Session } from "./hook.ts";
 interface Context {
     cwd: string;
     hasUI?: boolean;
+    ui: { notify(message: string, type: "info"): void };
     sessionManager: { getSessionId(): string; getSessionFile(): string | undefined };
 }
 
@@ -19,16 +20,17 @@ interface Pi {
 }
 
 export default function waggle(pi: Pi): void {
-    const sessionOf = ({ sessionManager, cwd, hasUI }: Context): Session => ({
+    const sessionOf = ({ sessionManager, cwd, hasUI, ui }: Context): Session => ({
         id: sessionManager.getSessionId(),
         cwd,
         headless: hasUI === false,
+        notify: (text) => { ui.notify(text, "info"); },
     });
     let pending: string[] = [];
-    for (const name of ["session_start", "session_compact"] as const) {
+    for (const [name, source] of [["session_start", "resume"], ["session_compact", "compact"]] as const) {
         pi.on(name, async (_event, context) => {
             // With the log, the hook counts what was said before it first ran.
-            const log = { source: "resume", transcript_path: context.sessionManager.getSessionFile() ?? "" };
+            const log = { source, transcript_path: context.sessionManager.getSessionFile() ?? "" };
             pending = [await hook("SessionStart", sessionOf(context), log)];
         });
     }
