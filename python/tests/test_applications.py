@@ -107,6 +107,14 @@ class Applications(unittest.TestCase):
         self.assertEqual([text.strip() for text in self.turns()], ["", "Noted."])
         self.assertNotRegex(self.ana.context(WHERE) + self.ana.context("allergic"), "Quince|peanuts")
 
+    def test_a_message_can_be_deleted_after_its_memory(self):
+        self.ana.record(ADDRESS, "Quince Lane, got it.", session_id=1)
+        entries = sorted(self.ana.list(), key=lambda entry: entry["source"])
+        self.assertEqual([entry["source"] for entry in entries], ["memory", "turn"])
+        for entry in entries:
+            self.ana.delete(entry["id"])
+        self.assertEqual(self.turns(), [])
+
     def test_the_list_has_the_messages_that_a_context_quotes(self):
         self.ana.record("I take sertraline every morning.", "Noted.", session_id=1)
         self.assertEqual(self.ana.list(with_turns=False), [])

@@ -234,7 +234,14 @@ class Client:
         """Deletes a memory, or a turn with what came only from it. With `with_turns`, a memory's source turns go too."""
         if (self.project, str(memory_id)) in self._deleted_along:
             return
-        target = self._target(memory_id)
+        try:
+            target = self._target(memory_id)
+        except NotFoundError:
+            # A listed message cannot be read once its only memory is deleted, and its answer is still there.
+            if not (turn_id := _uuid_of(str(memory_id))):
+                raise
+            self._api.call(f"/api/transcripts/{turn_id}", method="DELETE")
+            return
         related = turns.behind(self._api, target) if with_turns and "source" in target else []
         others = [turn_id for turn_id in related if turn_id != target["id"]]
         # The target is in every call: if a policy refuses that, the conversation stays whole.

@@ -1,11 +1,13 @@
 //! What people meet every week, in a company that lists its projects.
 
+mod conventions;
 mod doors;
 mod end_users;
 mod lines;
 mod renamed;
 mod tastes;
 mod tidying;
+mod user_ids;
 
 use anyhow::{Context, Result};
 use serde_json::{Value, json};

@@ -28,6 +28,7 @@ import type {
 } from "./types.js";
 
 const DELETED_AT_ONCE = 50;
+const UUID = /^[0-9a-f-]{36}$/i;
 const DELETED_ALONG_MAX = 1000;
 
 /** A program for an earlier release may return this where it has declared `void`. */
@@ -132,7 +133,7 @@ export class Client {
     /** A memory, or a turn that `search` returned. */
     async get(id: string, options: CallOptions = {}): Promise<Memory> {
         const missing = new NotFoundError(`no memory with the id ${JSON.stringify(idOf(id, "id"))}`, "not_found");
-        if (!/^[0-9a-f-]{36}$/i.test(id)) throw missing;
+        if (!UUID.test(id)) throw missing;
         const api = this.#api(options);
         const memory = (await api.memory(id)) ?? (await turns.get(api, id.toLowerCase(), this.#user));
         if (!memory || (this.#user && memory.project?.toLowerCase() !== this.#user.toLowerCase())) throw missing;
@@ -164,7 +165,16 @@ export class Client {
     /** Deletes a memory, or a turn with what came only from it. With `withTurns`, a memory's source turns go too. */
     async delete(id: string, options: CallOptions & { withTurns?: boolean } = {}): Promise<void> {
         if (this.#deletedAlong.includes(`${this.project} ${id}`)) return;
-        const [api, target] = [this.#api(options), await this.#target(id, options)];
+        const api = this.#api(options);
+        let target: Memory | undefined;
+        try {
+            target = await this.#target(id, options);
+        } catch (error) {
+            if (!(error instanceof NotFoundError) || !UUID.test(id)) throw error;
+            // A listed message cannot be read once its only memory is deleted, and its answer is still there.
+            await turns.removeWithAnswer(api, id);
+            return;
+        }
         const related = target && options.withTurns ? await turns.behind(api, target) : [];
         const others = related.filter((other) => other !== target?.id);
         // The target is in every call: if a policy refuses that, the conversation stays whole.

@@ -72,6 +72,10 @@ export async function removeAlone(api: Api, id: string): Promise<void> {
     await api.call(`/api/transcripts/${id}?alone=true`, undefined, "DELETE").catch(ignoreMissing);
 }
 
+export async function removeWithAnswer(api: Api, id: string): Promise<void> {
+    await api.call(`/api/transcripts/${id}`, undefined, "DELETE");
+}
+
 /** The turns of a session in order, without their text. */
 async function ofSession(api: Api, project: string, session_id: string): Promise<Turn[]> {
     const pages = await allPages(async (cursor) => {

@@ -25,7 +25,7 @@ impl Caller {
             return Ok(());
         }
         let next = match self.identity.end_user {
-            Some(_) => "leave out the header Waggle-User",
+            Some(_) => "leave out user_id and the header Waggle-User",
             None => "use a credential without namespace permissions",
         };
         let what = format!("{operation} acts on the whole tenant; {next}");

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use waggle_domain::base::owner::person_of;
 use waggle_domain::governance::members::Access;
 
+use crate::arguments::Arguments;
 use crate::auth::Caller;
 use crate::fault::Fault;
 use crate::ops::Surface;
@@ -57,6 +58,8 @@ pub(super) struct Research<'a> {
     pub(super) caller: &'a Caller,
     pub(super) request_id: &'a str,
     pub(super) base_url: String,
+    /// The arguments that name an end user, for every operation of the call.
+    pub(super) end_user: Arguments,
     pub(super) uri: &'a http::Uri,
     pub(super) sharing: Arc<Sharing>,
 }
@@ -94,8 +97,12 @@ impl Research<'_> {
         format!("{mark}{title}")
     }
 
-    pub(super) async fn call(&self, request: CallToolRequestParams) -> Result<CallToolResult, ErrorData> {
+    pub(super) async fn call(mut self, request: CallToolRequestParams) -> Result<CallToolResult, ErrorData> {
         let arguments = Value::Object(request.arguments.unwrap_or_default());
+        if arguments.get("user_id").is_some() {
+            self.end_user =
+                Arguments::from_iter(["user_id", "project"].map(|name| (name.to_owned(), arguments[name].clone())));
+        }
         let (tool, result) = match &*request.name {
             "search" => ("search", self.search(&arguments["query"]).await),
             "fetch" => ("fetch", self.fetch(text(&arguments, "id")).await),
@@ -121,6 +128,7 @@ impl Research<'_> {
             arguments.as_object().cloned().unwrap_or_default(),
             self.request_id.to_owned(),
         );
+        request.arguments.extend(self.end_user.clone());
         request.defaults = super::defaults::of(self.uri)?;
         Ok(
             Box::pin(execute(self.app, self.caller, entry, std::future::ready(Ok(request))))

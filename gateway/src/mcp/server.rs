@@ -289,6 +289,7 @@ impl ServerHandler for Mcp {
                 request_id: asked.request_id,
                 uri: &asked.parts.uri,
                 base_url: base_url(&self.app, asked.parts),
+                end_user: Default::default(),
             };
             let read = trace::within(trace, Box::pin(research.call(request)));
             return Ok(while_asked(asked.parts, read).await??.into());

@@ -183,7 +183,8 @@ async fn newest(cx: &Context<'_>, mut messages: Vec<wire::TurnHit>, query: &str)
     let mut items = Vec::new();
     for mut message in messages {
         message.text = PassageFinder::default().excerpt(&message.text, EXCERPT_BYTES as usize);
-        let item = Item::new(list!(PromptContext.warnings), String::new(), &message.turn_id);
+        let mut item = Item::new(list!(PromptContext.warnings), String::new(), &message.turn_id);
+        item.sort_key = Order::Newest.key(message.observed_at, 0);
         items.push(item.into_line(lines.turn(&message)));
     }
     items
@@ -234,7 +235,12 @@ async fn briefing(
         read_after_index,
         ..Default::default()
     };
-    let found = cx.send_read(request).await?;
+    let mut found = cx.send_read(request).await?;
+    for answer in found.quotes.iter().filter(|quote| is_left_out(cx, quote)) {
+        for section in &mut found.sections {
+            section.items.retain(|line| line.turn_id != answer.turn_id);
+        }
+    }
     let mut names = cx.names_of(&found.nodes, &[&found.quotes], &[]).await;
     names.keeps_line_breaks = false;
     let mut lines = super::prime_context::lines(&found, &[], &names);
@@ -271,7 +277,7 @@ async fn related(cx: &Context<'_>, scope: wire::Scope, query: &str) -> Result<(V
         shows_warnings: true,
         ..Default::default()
     };
-    let found = ask(
+    let mut found = ask(
         cx,
         &wire::QueryRequest {
             query: query.to_owned(),
@@ -279,6 +285,7 @@ async fn related(cx: &Context<'_>, scope: wire::Scope, query: &str) -> Result<(V
         },
     )
     .await?;
+    leave_out_answers(cx, &mut found);
     let mut names = cx.names_of(&found.nodes, &[&found.turns], &[]).await;
     names.keeps_line_breaks = false;
     let layout = Layout {
@@ -288,6 +295,27 @@ async fn related(cx: &Context<'_>, scope: wire::Scope, query: &str) -> Result<(V
     };
     let lines = items(&found, &PassageFinder::new(query), Some(&names), layout);
     Ok((lines, found.warnings))
+}
+
+/// An answer repeats what its context said, as in "because you take sertraline". A user's list has no answers, so a fact that the user
+/// deletes from that list would return through them.
+fn is_left_out(cx: &Context<'_>, turn: &wire::TurnHit) -> bool {
+    cx.caller.identity.end_user.is_some() && turn.role != u32::from(Role::User.number())
+}
+
+/// An exchange whose answer has matched is shown by its other side.
+fn leave_out_answers(cx: &Context<'_>, found: &mut wire::QueryReply) {
+    let turns = std::mem::take(&mut found.turns);
+    for sides in turns.chunk_by(|_, next| next.context) {
+        let mut kept = sides.to_vec();
+        kept.retain(|side| !is_left_out(cx, side));
+        let Some(first) = kept.first_mut() else { continue };
+        first.context = false;
+        if let Some(hit) = found.ranking.iter_mut().find(|hit| hit.id == sides[0].turn_id) {
+            hit.id.clone_from(&first.turn_id);
+        }
+        found.turns.extend(kept);
+    }
 }
 
 struct Prompt {

@@ -110,6 +110,21 @@ impl Context<'_> {
         )
     }
 
+    /// The same call on behalf of another caller, without its body.
+    pub(super) fn for_caller<'b>(&'b self, caller: &'b Caller) -> Context<'b> {
+        Context {
+            caller,
+            call: self.call.clone(),
+            scope: self.scope.clone(),
+            walk: self.walk.clone(),
+            base_url: self.base_url.clone(),
+            selected_tenant: self.selected_tenant.clone(),
+            body: Mutex::new(None),
+            permit: Arc::clone(&self.permit),
+            ..*self
+        }
+    }
+
     /// Sends a request to the tenant's shard.
     pub(super) async fn send<R: TenantRpc>(&self, request: R) -> Result<R::Response, Fault> {
         self.app.cluster.call(self.caller, &self.call, request).await

@@ -18,7 +18,7 @@ use waggle_formats::redaction::MASKED;
 use super::audience::{self, Resolved};
 use super::context::{Context, Request, Surface, select_tenant};
 use super::operation::{Access, Entry, ProjectUse};
-use super::{agent, attribution, audited, directory, handles, members, registry, screening};
+use super::{agent, attribution, audited, directory, end_user, handles, members, registry, screening};
 use crate::arguments::{Arguments, FieldKind, RecallFormat, drop_placeholders, fingerprint, normalize, validate};
 use crate::auth::Caller;
 use crate::cursor::{Left, Walk};
@@ -96,6 +96,7 @@ async fn run(
         .iter()
         .try_fold(None, |selected, named| select_tenant(caller, selected, named))?;
 
+    let caller = &*end_user::take(app, caller, entry, &defaults, &mut arguments).await?;
     normalize(&entry.fields, &mut arguments);
     if entry.is_tool {
         drop_placeholders(&entry.fields, &mut arguments);

@@ -6,6 +6,7 @@ use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::repositories::ALL;
 use waggle_formats::redaction::{MASKED, PRIVATE_TEXT_REMOVED};
 
+use super::end_user::confine;
 use super::operation::ProjectUse;
 use super::placement::place;
 use super::prelude::*;
@@ -68,11 +69,23 @@ impl Operation for Handoff {
     const PAYLOAD: Payload = Payload::Upload("application/json");
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        let mut transcript = read_transcript(cx).await?;
+        let Some(user) = &transcript.scope.user_id else {
+            return self.store(cx, transcript).await;
+        };
+        let application = std::mem::take(&mut transcript.scope.project);
+        let confined = Box::pin(confine(cx.app, cx.caller, user, &application, ProjectUse::Stores)).await?;
+        Box::pin(self.store(&cx.for_caller(&confined), transcript)).await
+    }
+}
+
+impl Handoff {
+    async fn store(self, cx: &Context<'_>, transcript: Transcript) -> Outcome<Self> {
         let Transcript {
             mut scope,
             mut messages,
             ignored,
-        } = read_transcript(cx).await?;
+        } = transcript;
         if ignored.names_tenant() {
             return Err(crate::auth::tenant_given());
         }

@@ -7,6 +7,7 @@ mod attribution;
 mod audience;
 mod audited;
 mod context;
+mod end_user;
 mod execute;
 mod members;
 mod operation;

@@ -147,7 +147,12 @@ pub(super) async fn is_member(app: &App, caller: &Caller, project: &str) -> Resu
 }
 
 /// The spelling under which a project is stored.
-async fn stored_name(app: &App, caller: &Caller, purpose: ProjectUse, project: &str) -> Result<Option<String>, Fault> {
+pub(super) async fn stored_name(
+    app: &App,
+    caller: &Caller,
+    purpose: ProjectUse,
+    project: &str,
+) -> Result<Option<String>, Fault> {
     let request = wire::ListScopesRequest {
         project: project.to_owned(),
         project_only: true,
@@ -173,7 +178,12 @@ async fn stored_name(app: &App, caller: &Caller, purpose: ProjectUse, project: &
 }
 
 /// What is wrong, if an end user is stored whose ID differs only in case. Project names ignore case, so the two would be one.
-async fn other_case(app: &App, caller: &Caller, purpose: ProjectUse, project: &str) -> Result<Option<String>, Fault> {
+pub(super) async fn other_case(
+    app: &App,
+    caller: &Caller,
+    purpose: ProjectUse,
+    project: &str,
+) -> Result<Option<String>, Fault> {
     let id = |name: &str| name.trim().rsplit('/').next().unwrap_or_default().to_owned();
     let (own, key) = (id(project), (caller.tenant.clone(), name_key(project)));
     let has_no_case = own.to_lowercase() == own.to_uppercase();

@@ -1,4 +1,4 @@
-//! A transcript as JSON: `{project?, agent_id?, session_id?, messages: [{role, content, name?, timestamp?, message_id?}]}`.
+//! A transcript as JSON: `{project?, user_id?, agent_id?, session_id?, messages: [{role, content, name?, timestamp?, message_id?}]}`.
 //! Read and checked message by message, so that what is wrong is named with its place, and a long transcript is never
 //! held twice. The REST route and the command line read it with the same code.
 
@@ -12,6 +12,8 @@ use waggle_domain::base::kind::Role;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::speaker;
 use waggle_domain::state::handoff::{MESSAGE_BYTES_MAX, MESSAGE_ID_BYTES_MAX, MESSAGES_MAX as HANDOFF_MESSAGES_MAX};
+
+use crate::end_user::{self, UserId};
 
 mod document;
 
@@ -39,7 +41,7 @@ pub struct Problem {
 }
 
 impl Problem {
-    fn new(index: Option<usize>, field: &str, why: impl Into<String>) -> Self {
+    pub(crate) fn new(index: Option<usize>, field: &str, why: impl Into<String>) -> Self {
         Self {
             index,
             field: field.to_owned(),
@@ -68,6 +70,8 @@ impl std::fmt::Display for Problem {
 pub struct Scope {
     /// Project.
     pub project: String,
+    /// The end user of that project.
+    pub user_id: Option<UserId>,
     /// Agent.
     pub agent_id: String,
     /// Session.
@@ -250,6 +254,10 @@ pub fn read_scope(fields: &Map<String, Value>, ignored: &mut Ignored) -> Result<
 impl Scope {
     /// Takes one field. False when it is none of a scope.
     fn set(&mut self, name: &str, value: &Value) -> Result<bool, Problem> {
+        if name == end_user::FIELD {
+            self.user_id = Some(UserId::read(value)?);
+            return Ok(true);
+        }
         let place = match name {
             "project" => &mut self.project,
             "agent_id" => &mut self.agent_id,

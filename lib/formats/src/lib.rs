@@ -15,6 +15,7 @@ pub mod spool;
 
 pub mod abhi;
 pub mod backup;
+pub mod end_user;
 pub mod foreign;
 pub mod graphml;
 pub mod handoff;

@@ -115,7 +115,10 @@ async fn a_memory_folder_shares_its_corrections_and_not_its_notes_about_the_pers
     let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     assert!(printed.contains("lint"), "{printed}");
     let told = briefing(&office.ben, "acme/api").await?;
-    assert!(told.contains("Run the linter first."), "{told} {printed}");
+    assert!(
+        told.contains("Run the linter first.") && !told.contains("feedback"),
+        "{told} {printed}"
+    );
     assert!(!office.ben.finds("dyslexic", "dyslexic").await?);
     office.dev.stop()
 }

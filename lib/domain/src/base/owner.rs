@@ -8,6 +8,7 @@ use sha2::{Digest as _, Sha256};
 /// In a call, stands for the caller's own personal project. Those are named `.personal/ID`.
 pub const PERSONAL: &str = ".personal";
 const USERS: &str = "users";
+const PLAIN_ID_BYTES_MAX: usize = 48;
 
 /// Identifies a person or a service inside a tenant: twenty hexadecimal digits.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -78,6 +79,18 @@ pub fn is_all_users(project_key: &str) -> bool {
         .strip_suffix(USERS)
         .and_then(|start| start.strip_suffix('/'));
     application.is_some_and(|name| !name.is_empty()) && !is_end_user(project_key) && person_of(project_key).is_none()
+}
+
+/// The project of an application's user, as the packages name it. Project names ignore case and allow few characters, so other IDs are
+/// hashed.
+pub fn user_project(application: &str, user_id: &str) -> String {
+    let is_plain = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_');
+    let prefix = end_user_prefix(application.trim());
+    if user_id.len() <= PLAIN_ID_BYTES_MAX && user_id.bytes().all(is_plain) {
+        return format!("{prefix}{user_id}");
+    }
+    let digest = Sha256::digest(user_id);
+    format!("{prefix}h.{}", hex::encode(&digest[..16]))
 }
 
 /// The `PROJECT/users` above an end user's project.

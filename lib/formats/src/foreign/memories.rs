@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::io::{self, Read, Seek, Write};
 
 use serde_json::{Map, Value, json};
-use sha2::{Digest as _, Sha256};
 use uuid::Uuid;
 use waggle_domain::base::kind::Relationship;
+use waggle_domain::base::owner::user_project;
 use waggle_domain::base::owner::{PERSONAL, is_end_user, person_of};
 use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::repositories::is_shared_name;
@@ -463,17 +463,6 @@ impl Writer<'_> {
 /// A numeric time as text. Anything else stays, so that validation names it if it is invalid.
 fn time(value: &Value) -> Value {
     time_of(value).map_or_else(|| value.clone(), |at| json!(at.to_string()))
-}
-
-/// The project of one end user, as the SDKs name it. Names of projects ignore case and allow few characters, so other IDs
-/// are hashed.
-fn user_project(project: &str, user: &str) -> String {
-    let is_legal = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '-' | '_');
-    if user.len() <= 48 && user.chars().all(is_legal) {
-        return format!("{project}/users/{user}");
-    }
-    let digest = Sha256::digest(user.as_bytes());
-    format!("{project}/users/h.{}", hex::encode(&digest[..16]))
 }
 
 fn label_of(content: &str) -> String {

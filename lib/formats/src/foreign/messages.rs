@@ -228,6 +228,12 @@ impl Writer<'_> {
             "agent_id" => self.current.agent_id = id_of(value),
             "session_id" => self.current.session_id = id_of(value),
             "system" => return self.message(Role::System, value, "", &Value::Null),
+            // Leaving it out would give an end user's words to the team.
+            "user_id" => {
+                let why =
+                    "a conversation has a user_id; hand it off by itself, with `waggle ingest-transcript-handoff`";
+                return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+            }
             other => self.skipped.leave_out(other),
         }
         Ok(())

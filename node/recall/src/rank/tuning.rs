@@ -94,6 +94,8 @@ tuning! {
 
     /// Cosine from which an item matches without a shared word. Other models may need their own.
     meaning_floor: f32 = 0.3,
+    /// The same in an end user's search, whose application gets the nearest memories and judges their scores. It is mem0's default.
+    nearest_floor: f32 = 0.1,
     /// Centred meaning from which an item without a query word is a hit, in a scope large enough to be centred.
     centred_floor: f32 = 0.1,
     /// Share of the best meaning that such an item needs as well, so that a clear answer is not padded with weak hits.

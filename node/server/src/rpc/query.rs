@@ -144,10 +144,13 @@ impl Fetched {
             }
             _ => None,
         };
-        let tuning = Tuning {
+        let mut tuning = Tuning {
             exact_scan_max: cover.exact_scan_max,
             ..engine.tuning.clone()
         };
+        if message.search && call.rights.viewer.end_user.is_some() {
+            tuning.meaning_floor = tuning.nearest_floor;
+        }
         Ok(Self {
             shard: call.shard,
             cover,

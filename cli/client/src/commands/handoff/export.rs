@@ -286,6 +286,7 @@ mod tests {
 
     fn scope(project: &str, agent_id: &str, session_id: &str) -> Scope {
         Scope {
+            user_id: None,
             project: project.to_owned(),
             agent_id: agent_id.to_owned(),
             session_id: session_id.to_owned(),

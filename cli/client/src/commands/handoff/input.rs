@@ -212,6 +212,7 @@ fn document(mut spooled: File, now: Millis) -> Result<Input, Failed> {
         seen.check(index, message)?;
     }
     Ok(Input {
+        scope: scope.clone(),
         conversations: vec![conversation(scope, messages.len(), &seen)],
         ignored,
         ..Input::new(Source::Messages(messages), now)
@@ -246,6 +247,7 @@ fn lines(spooled: File, now: Millis) -> Result<Input, Failed> {
         Ok(true)
     })?;
     Ok(Input {
+        scope: scope.clone(),
         conversations: vec![conversation(scope, count, &seen)],
         ignored,
         ..input
@@ -316,10 +318,16 @@ impl Input {
                 }
                 check_scope_part(name, place).map_err(|problem| Failed::problem(&problem))?;
             }
+            if let Some(user) = &self.scope.user_id {
+                one.project = user
+                    .project_in(&one.project)
+                    .map_err(|problem| Failed::problem(&problem))?;
+            }
         }
         if let Some(first) = self.conversations.first() {
             self.scope = Scope {
                 project: first.project.clone(),
+                user_id: self.scope.user_id.take(),
                 agent_id: first.agent_id.clone(),
                 session_id: if is_single {
                     first.session_id.clone()
