@@ -148,6 +148,7 @@ impl Gateway {
             oauth: OnceLock::new(),
             oauth_key: crate::seal::keyed_hash(options.cluster_secret.bytes(), &[b"oauth", options.pepper.bytes()]),
             downloads: OnceLock::new(),
+            curator: OnceLock::new(),
             pepper: options.pepper,
             public_url: OnceLock::new(),
             warnings: OnceLock::new(),
@@ -208,6 +209,11 @@ impl Gateway {
                 .map_err(|fault| fault.what.to_string())?;
             Ok(format!("{}{invitation}", crate::oauth::invitations::LINK_PATH))
         })
+    }
+
+    /// Admits a curator of this process, whose service has this key. It takes the conversations that are held from `since` on.
+    pub fn admit_curator(&self, key: Secret, since: waggle_domain::base::time::Millis) -> crate::CuratorHandle {
+        crate::CuratorHandle::install(&self.app, key, since)
     }
 
     /// Sets which tenants' recalls are spread over all replicas.

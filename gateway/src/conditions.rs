@@ -211,6 +211,12 @@ pub(crate) fn of(app: &App, statuses: &Statuses) -> Vec<Condition> {
             "this gateway's log has the cause; fix or disable the hook, and reload with SIGHUP",
         ));
     }
+    if app.curator.get().is_some_and(|curator| curator.status.lock().failing) {
+        all.push(CURATOR_FAILING.with(
+            "the curator's last attempt has failed, so corrections wait to become rules",
+            "`waggle status` on the server shows its last error",
+        ));
+    }
     for warning in crate::oauth::warnings(app) {
         all.push(match warning.rsplit_once("; ") {
             Some((message, remedy)) => GATEWAY_WARNING.with(message, remedy),

@@ -62,6 +62,8 @@ pub(crate) struct App {
     pub(crate) oauth: OnceLock<crate::oauth::Server>,
     /// Keys its tokens.
     pub(crate) oauth_key: [u8; 32],
+    /// Set if this process runs a curator.
+    pub(crate) curator: OnceLock<Arc<crate::curator::ServerCurator>>,
     /// The folder with the client archives.
     pub(crate) downloads: OnceLock<std::path::PathBuf>,
 }

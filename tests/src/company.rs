@@ -38,15 +38,19 @@ impl Caller {
         let file = dev.ready["operator_key_file"]
             .as_str()
             .map_or_else(in_data, str::to_owned);
-        let operator = Self {
+        Ok(Self::operator_in(file.as_ref(), Default::default())?.at(dev))
+    }
+
+    /// The operator whose key is in this file, at a public and an admin address.
+    pub fn operator_in(key_file: &std::path::Path, urls: [String; 2]) -> Result<Self> {
+        Ok(Self {
             name: "operator".to_owned(),
             id: String::new(),
-            key: std::fs::read_to_string(file)?.trim().to_owned(),
-            urls: Default::default(),
+            key: std::fs::read_to_string(key_file)?.trim().to_owned(),
+            urls,
             header: None,
             http: crate::http_builder().build()?,
-        };
-        Ok(operator.at(dev))
+        })
     }
 
     /// The same at another server.

@@ -33,7 +33,7 @@ pub(crate) use http::{http, tls_advice, unreachable};
 pub(crate) use network::Network;
 pub use pages::percent;
 use proxy::Head;
-use refusal::refused;
+pub use refusal::refused;
 pub(crate) use sign_in::SignIn;
 pub(crate) use url::check_scheme;
 pub use url::{is_loopback, without_mcp};

@@ -10,6 +10,7 @@ use waggle_client::failure::{self, Failure};
 use waggle_client::output::{OutputArgs, decode, table};
 use waggle_client::peers as health;
 use waggle_config::release::describe;
+use waggle_gateway::CuratorStatus;
 use waggle_gateway::api::{Condition, Severity};
 
 use super::load::bytes;
@@ -35,6 +36,7 @@ struct Status {
     draining: bool,
     degraded: Vec<String>,
     conditions: Vec<Condition>,
+    curator: Option<CuratorStatus>,
     nodes: Vec<Node>,
 }
 
@@ -125,6 +127,7 @@ fn screen(status: &Status) -> String {
     let _ = writeln!(text, "cluster  {}", status.cluster_id.as_deref().unwrap_or("-"));
     let draining = if status.draining { ", draining" } else { "" };
     let _ = writeln!(text, "gateway  {}{draining}", describe(&status.version, &status.commit));
+    text.extend(status.curator.as_ref().map(curator));
     let _ = writeln!(text);
     let rows: Vec<_> = answering
         .iter()
@@ -182,6 +185,22 @@ fn screen(status: &Status) -> String {
         if !names.is_empty() {
             let _ = writeln!(text, "  leads to: {}", names.join(", "));
         }
+    }
+    text
+}
+
+fn curator(status: &CuratorStatus) -> String {
+    let budget = if status.over_budget {
+        ", today's tokens are used up"
+    } else {
+        ""
+    };
+    let mut text = format!("curator  {}, backlog {}{budget}\n", status.model, status.backlog);
+    if let Some((error, at)) = status.last_error.as_ref().zip(status.last_error_at.as_ref()) {
+        text += &format!(
+            "         last error at {at}: {}\n",
+            error.replace(char::is_control, " ")
+        );
     }
     text
 }

@@ -27,6 +27,8 @@ struct FileKey<'a> {
     name: &'a str,
     scopes: KeyScopes,
     environment: &'a str,
+    /// Its owner is a new service. Otherwise nobody has claimed it.
+    is_service: bool,
 }
 
 pub(crate) struct Bootstrap<'a> {
@@ -46,6 +48,7 @@ impl Bootstrap<'_> {
             name: "first operator",
             scopes,
             environment,
+            is_service: false,
         })
         .await
     }
@@ -62,7 +65,7 @@ impl Bootstrap<'_> {
             key_id: key.kid().to_owned(),
             any_replica: false,
         };
-        let found = self.meta.find_key(request).await.context("look up the operator key")?;
+        let found = self.meta.find_key(request).await.context("look up a key")?;
         let now = self.clock.wall().0;
         Ok(found
             .into_inner()
@@ -79,6 +82,28 @@ impl Bootstrap<'_> {
             name: "waggle dev",
             scopes: KeyScopes::ALL,
             environment: "dev",
+            is_service: false,
+        })
+        .await
+    }
+
+    /// The key of the server's curator. An administrator who has ended that key has stopped the curator, and a restart must not undo that.
+    pub(super) async fn curator(&mut self, file: &Path, tenant: &str, environment: &str) -> Result<String> {
+        if self.has_ended(file).await? {
+            tracing::warn!(
+                "the curator's key has ended; delete {} and restart to make a new service",
+                file.display()
+            );
+            return Ok(identity::read_key(file)?);
+        }
+        let name = self.free_name(tenant, "Curator").await?;
+        self.key(&FileKey {
+            file,
+            tenant,
+            name: &name,
+            scopes: KeyScopes::GRAPH_READ.with(KeyScopes::GRAPH_WRITE),
+            environment,
+            is_service: true,
         })
         .await
     }
@@ -252,7 +277,11 @@ impl Bootstrap<'_> {
         let secret_hash = key.keyed_hash(self.pepper.as_bytes()).to_vec();
         let request = CreateKeyRequest {
             person: String::new(),
-            new_person_kind: 0,
+            new_person_kind: if wanted.is_service {
+                PersonKind::Service as u32
+            } else {
+                0
+            },
             principal: PRINCIPAL.to_owned(),
             key: Some(info),
             secret_hash,

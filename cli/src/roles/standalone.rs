@@ -2,6 +2,7 @@
 
 pub(super) mod acme;
 mod config;
+mod curator;
 pub(crate) mod grow;
 
 use std::net::SocketAddr;
@@ -13,6 +14,7 @@ use anyhow::{Context as _, Result, anyhow};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
+use waggle_client::commands::curate::ServiceArgs;
 use waggle_client::context;
 use waggle_client::failure::{self, Failure};
 use waggle_client::output::{print, print_error};
@@ -71,6 +73,8 @@ pub(crate) struct Args {
     /// Embed with this model instead of the built-in one, pulling it if needed. Stored text is re-embedded in the background.
     #[arg(long, value_name = "MODEL")]
     model: Option<String>,
+    #[command(flatten)]
+    curator: ServiceArgs,
     /// The team's tenant.
     #[arg(long, value_name = "ID", default_value = "team")]
     tenant_id: TenantId,
@@ -123,6 +127,7 @@ pub(crate) fn run(args: &Args, follower: &Backup<impl FnOnce() + Send + 'static>
     let clock: Arc<dyn Clock> = Arc::new(System::new());
     let root = args.root();
     refuse_cluster(&DataDir::new(&root))?;
+    args.curator.checked_model()?;
     // A server that has run before must come up again, and shows a condition instead.
     if args.backup_choice() == "undecided" && !DataDir::new(&root).started().exists() {
         let what = "a server with a public URL needs a backup, or the loss of its disk loses everything";
@@ -270,6 +275,14 @@ async fn serve(
             .context("upgrade the data format")?;
     }
     let link = first_link(args, home, config, (&gateway, channel), &*clock).await?;
+    let place = curator::Place {
+        dir,
+        tenant: args.tenant_id.as_str(),
+        environment: config.environment(),
+        gateway: &gateway,
+        clock: &clock,
+    };
+    Box::pin(curator::start(&args.curator, place, bootstrap, &tasks)).await?;
 
     let (address, mcp_url) = (gateway.public_address(), format!("{}/mcp", args.url));
     let admin_url = format!(

@@ -54,6 +54,8 @@ pub(crate) struct Identity {
     pub(crate) hides_personal: bool,
     /// Set by an operation that covers every personal project and returns none of their text.
     pub(crate) is_privileged: bool,
+    /// The call comes from the curator of this process.
+    pub(crate) is_server_curator: bool,
     /// The grant of a token that this cluster issued.
     pub(crate) grant: Option<Arc<str>>,
     /// That grant is for an agent or another application, and not for Studio or the CLI.

@@ -51,6 +51,9 @@ kinds! {
     REPLICA_STALLED = "replica_stalled" Warning "WaggleCondition",
         "A voter answers, but is behind and has made no progress for 30 s. Repair does not replace it",
         "Read that node's log, and check its disk and network";
+    CURATOR_FAILING = "curator_failing" Warning "WaggleCondition",
+        "The last attempt of the [server's curator](../guide/curator.md#the-servers-curator) has failed",
+        "Fix the cause that `waggle status` shows. The curator tries again by itself";
     UNDER_REPLICATED = "under_replicated" Warning "WaggleUnderReplicated",
         "There are fewer nodes than the replication factor",
         "Add a node";

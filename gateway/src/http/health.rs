@@ -260,6 +260,7 @@ async fn status(State(app): State<Arc<App>>) -> Response<Body> {
         "under_replicated": placement.as_deref().and_then(under_replicated),
         "warnings": crate::oauth::warnings(&app),
         "conditions": conditions,
+        "curator": app.curator.get().map(|curator| curator.status.lock().clone()),
         "nodes": nodes,
     });
     json_response(StatusCode::OK, &body)

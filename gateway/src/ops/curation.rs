@@ -1,7 +1,7 @@
 //! The routes of `waggle curate`.
 
 use waggle_domain::base::kind::{Kind, Relationship};
-use waggle_domain::graph::attributes::Category;
+use waggle_domain::graph::attributes::{Category, Placement, Provenance};
 use wire::curation_request as request;
 use wire::curation_request::Action;
 
@@ -158,6 +158,8 @@ output! {
         to: u32,
         /// Counts the tenant's erasures.
         erasures?: Option<u64>,
+        /// The server's own curator will read these turns.
+        left_to_server?: bool,
         /// The exchange before `from`.
         earlier: Vec<UncuratedTurn>,
         turns: Vec<UncuratedTurn>,
@@ -186,6 +188,8 @@ output! {
         valid_to?: Option<String>,
         /// `explicit`, `curated` or `extracted`.
         origin: &'static str,
+        /// A person has pinned or edited it, so no curator replaces it.
+        locked?: bool,
         /// Its heading on the project page.
         section: &'static str,
         evidence_count: u32,
@@ -240,8 +244,12 @@ impl Operation for ListUncurated {
             project: self.project.map(|project| project.0),
             idle_seconds: self.idle_seconds.unwrap_or(0),
             after: self.after.0,
+            ..Default::default()
         };
-        let reply = send(cx, Action::Pending(filter)).await?;
+        let reply = match cx.app.curator.get().filter(|_| cx.caller.identity.is_server_curator) {
+            Some(curator) => Box::pin(curator.pending(cx.app, cx.caller, filter)).await?,
+            None => send(cx, Action::Pending(filter)).await?,
+        };
         let sessions = reply.sessions.into_iter().map(|session| UncuratedSession {
             project: session.project,
             session_id: session.session_id,
@@ -265,6 +273,11 @@ impl Operation for ReadUncurated {
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let (scope, from) = (self.conversation.into_wire(), self.from);
+        let server_curator = cx.app.curator.get().filter(|_| !cx.caller.identity.is_server_curator);
+        let left_to_server = match server_curator.zip(scope.as_ref()) {
+            Some((curator, scope)) => Box::pin(curator.takes(cx.app, cx.caller, scope)).await,
+            None => false,
+        };
         let reply = send(
             cx,
             Action::Read(request::Read {
@@ -287,6 +300,7 @@ impl Operation for ReadUncurated {
             section: super::page::section(&memory),
             evidence_count: memory.evidence_count,
             origin: super::page::origin(&memory),
+            locked: is_locked(&memory),
             content: memory.content,
             valid_from: time(memory.valid_from),
             valid_to: memory.valid_to.map(time),
@@ -295,6 +309,7 @@ impl Operation for ReadUncurated {
             from: reply.from,
             to: reply.to,
             erasures: reply.erasures,
+            left_to_server,
             page_length: reply.page_length,
             page_bytes_left: reply.page_bytes_left,
             earlier: reply.earlier.into_iter().map(turn).collect(),
@@ -303,6 +318,12 @@ impl Operation for ReadUncurated {
             retired: reply.retired.into_iter().map(memory).collect(),
         }))
     }
+}
+
+fn is_locked(memory: &wire::Memory) -> bool {
+    let attributes = attributes(memory);
+    let is_edited_note = attributes.has(Provenance::Curated) && super::page::origin(memory) == "explicit";
+    attributes.placement() == Placement::Pinned || is_edited_note
 }
 
 impl From<Addition> for request::Add {

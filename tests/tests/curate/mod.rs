@@ -1,6 +1,7 @@
 //! `waggle curate` against a real server and a scripted model.
 
 mod scripted;
+mod server;
 mod undo;
 
 use anyhow::{Context, Result};

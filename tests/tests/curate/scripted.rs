@@ -23,7 +23,7 @@ pub(super) struct Rig {
     pub(super) world: World,
     pub(super) site: Site,
     pub(super) home: tempfile::TempDir,
-    endpoint: String,
+    pub(super) endpoint: String,
     script: Arc<Mutex<Script>>,
     _server: tokio::task::JoinSet<std::io::Result<()>>,
 }

@@ -6,7 +6,7 @@ use crate::failure::{Failure, exit_of_status};
 use crate::program;
 
 /// An answer of the gateway that says no, in problem form or in the form of a tool error.
-pub(super) fn refused(body: &Value, status: u16, fallback: &str) -> Failure {
+pub fn refused(body: &Value, status: u16, fallback: &str) -> Failure {
     // MCP has the same fields under the data of its error.
     let body = body
         .pointer("/error/data")

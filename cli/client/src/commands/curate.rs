@@ -1,6 +1,7 @@
 //! `waggle curate`: a language model turns stored conversations into memories. It is an ordinary client of the API.
 
 mod account;
+mod api;
 mod ask;
 mod batch;
 mod budget;
@@ -13,6 +14,7 @@ mod program;
 mod report;
 mod repository;
 mod run;
+mod service;
 mod session;
 
 use std::path::PathBuf;
@@ -26,6 +28,7 @@ use super::transfer::progress::Progress;
 use crate::client::{Client, ClientArgs};
 use crate::failure::Failure;
 use crate::output::{OutputArgs, decode, print_error};
+pub use api::{CurationApi, Operation};
 use ask::Asker;
 pub use ask::check_curator;
 pub(super) use budget::Budget;
@@ -33,7 +36,8 @@ use model::Model;
 pub use model::ModelArgs;
 pub(super) use preset::Preset;
 pub(super) use program::DISABLING_VARIABLE;
-use run::Rounds;
+use run::{Rounds, Selection};
+pub use service::{RoundState, ServiceArgs};
 use session::{Curator, Session};
 pub(super) use session::{Stop, pause};
 
@@ -127,7 +131,7 @@ pub fn run(args: &Args) -> Result<()> {
     }
     let client = args.client.public()?;
     let curator = Curator {
-        client: &client,
+        api: &client,
         asker: Asker {
             guidance: args.keep.as_deref(),
             model: Model::new(&args.model)?,
@@ -135,15 +139,34 @@ pub fn run(args: &Args) -> Result<()> {
             repository_instructions: repository::instructions(&args.instructions)?,
         },
         dry_run: args.dry_run,
+        leaves_to_server: false,
     };
-    let mut rounds = Rounds::new(args, curator);
+    let selection = Selection {
+        project: args.project.clone(),
+        idle_seconds: args
+            .idle_seconds
+            .unwrap_or(if args.watch { WATCH_IDLE_SECONDS } else { 0 }),
+        reads_checkout: args.instructions.is_empty(),
+        digests: !args.watch && !args.in_full,
+    };
+    let mut rounds = Rounds::new(selection, curator);
+    let mut totals = report::Totals::default();
+    let mut round = || {
+        let progress = Progress::start();
+        let report = rounds.round(&|report| progress.step(&report.progress(), None))?;
+        if let Some(path) = &args.metrics_file {
+            totals.add(&report);
+            totals.write(path)?;
+        }
+        anyhow::Ok(report)
+    };
     if !args.watch {
-        let report = rounds.round(args.idle_seconds.unwrap_or(0))?;
+        let report = round()?;
         args.output.show(&json!(report), || report.to_text())?;
         return report.check_complete();
     }
     loop {
-        match rounds.round(args.idle_seconds.unwrap_or(WATCH_IDLE_SECONDS)) {
+        match round() {
             Ok(report) if report.is_empty() => {}
             Ok(report) => args.output.show(&json!(report), || report.to_text())?,
             Err(error) => print_error(&format!("error: {}", Failure::from_error(&error).what)),
@@ -188,7 +211,7 @@ fn curate_conversation(
     let model = ModelArgs::of_conversation(conversation);
     let files = conversation.directory.as_deref().map(repository::instruction_files);
     let mut curator = Curator {
-        client,
+        api: client,
         asker: Asker {
             guidance: None,
             model: Model::new(&model).map_err(Stop::Failed)?,
@@ -196,6 +219,7 @@ fn curate_conversation(
             repository_instructions: repository::instructions(&files.unwrap_or_default()).map_err(Stop::Failed)?,
         },
         dry_run: false,
+        leaves_to_server: true,
     };
     let session = Session {
         project: match conversation.is_personal {

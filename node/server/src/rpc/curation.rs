@@ -45,8 +45,15 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: CurationRequest) -> Re
     }
     match action {
         Action::Pending(filter) => {
-            call.read(move |engine, rows| read::pending(rows, &filter, engine.now(rows)))
-                .await
+            let access = WriteAccess::of(&call).await?;
+            let mut reply = call
+                .read(move |engine, rows| read::pending(rows, &filter, engine.now(rows)))
+                .await?;
+            // Everybody reads a read-only project, but only its members curate it.
+            reply
+                .sessions
+                .retain(|session| access.require_membership(&session.project).is_ok());
+            Ok(reply)
         }
         Action::Read(request) => Box::pin(read::next_turns(&call, request)).await,
         Action::Apply(request) => Box::pin(apply::apply(&call, request)).await,

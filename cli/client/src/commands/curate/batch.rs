@@ -16,6 +16,8 @@ pub(super) struct Batch {
     pub(super) from: u32,
     pub(super) to: u32,
     pub(super) erasures: Option<u64>,
+    #[serde(default)]
+    pub(super) left_to_server: bool,
     earlier: Vec<Turn>,
     pub(super) turns: Vec<Turn>,
     pub(super) memories: Vec<Memory>,
@@ -45,6 +47,8 @@ pub(super) struct Memory {
     #[serde(default)]
     valid_to: String,
     origin: String,
+    #[serde(default)]
+    locked: bool,
     #[serde(default)]
     section: String,
     #[serde(default)]
@@ -83,6 +87,9 @@ impl Batch {
         let turn = |turn: &Turn| json!({"turn": turn.turn_index, "role": turn.role, "date": date(turn.local_date.as_ref().unwrap_or(&turn.observed_at)), "text": turn.text});
         let memories = (1..).zip(&self.memories).map(|(number, memory): (usize, _)| {
             let mut shown = json!({"id": format!("m{number}"), "origin": memory.origin, "date": date(&memory.valid_from), "content": memory.content});
+            if memory.locked {
+                shown["locked"] = json!(true);
+            }
             if self.is_retirable(memory) {
                 shown["retirable"] = json!(true);
             }

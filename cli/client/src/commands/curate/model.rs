@@ -64,6 +64,26 @@ impl ModelArgs {
         self.endpoint.is_some() || self.command.is_some() || self.preset.is_some()
     }
 
+    pub(super) fn of_endpoint(
+        endpoint: Option<String>,
+        api: Api,
+        model: Option<String>,
+        model_key_file: Option<PathBuf>,
+    ) -> Self {
+        Self {
+            endpoint,
+            api,
+            model,
+            model_key_file,
+            provider: None,
+            command: None,
+            preset: None,
+            max_reply_tokens: None,
+            context_tokens: None,
+            timeout_seconds: TIMEOUT_SECONDS,
+        }
+    }
+
     /// For the background curator, which has no command line of its own.
     pub(super) fn of_conversation(conversation: &super::Conversation) -> Self {
         // Another provider may not have the client's default model.
@@ -99,7 +119,7 @@ impl Question {
 }
 
 #[derive(Clone, Copy, Default, PartialEq, clap::ValueEnum)]
-enum Api {
+pub(super) enum Api {
     #[default]
     Openai,
     Anthropic,
@@ -142,7 +162,10 @@ impl<'a> Model<'a> {
     pub(super) fn new(args: &'a ModelArgs) -> Result<Self> {
         if let Some(endpoint) = &args.endpoint {
             let is_http = reqwest::Url::parse(endpoint).is_ok_and(|url| matches!(url.scheme(), "http" | "https"));
-            ensure!(is_http, "--endpoint must be a URL that starts with http:// or https://");
+            ensure!(
+                is_http,
+                "the model's endpoint must be a URL that starts with http:// or https://"
+            );
         }
         let key = match &args.model_key_file {
             Some(path) => {

@@ -22,7 +22,7 @@ pub(super) struct Report {
     conversations_curated: u64,
     conversations_failed: u64,
     /// The failed ones too.
-    conversations_left: u64,
+    pub(super) conversations_left: u64,
     memories_added: u64,
     links_added: u64,
     memories_retired: u64,
@@ -34,6 +34,9 @@ pub(super) struct Report {
     pub(super) output_tokens: u64,
     #[serde(rename = "over_budget")]
     pub(super) is_over_budget: bool,
+    /// How the last conversation has ended.
+    #[serde(skip)]
+    pub(super) latest: Option<Result<(), String>>,
     /// Those that were skipped, and in a dry run all.
     operations: Vec<Entry>,
     /// What digests have added.
@@ -69,6 +72,15 @@ impl Report {
         self.conversations_curated + self.conversations_failed + self.input_tokens == 0
     }
 
+    pub(super) fn progress(&self) -> String {
+        let done = self.conversations_curated + self.conversations_failed;
+        format!(
+            "curating conversation {} of {}",
+            done + 1,
+            self.conversations_curated + self.conversations_left
+        )
+    }
+
     pub(super) fn refusals(self) -> Vec<String> {
         self.operations.into_iter().filter_map(|entry| entry.skipped).collect()
     }
@@ -76,10 +88,12 @@ impl Report {
     pub(super) fn finish_conversation(&mut self) {
         self.conversations_curated += 1;
         self.conversations_left -= 1;
+        self.latest = Some(Ok(()));
     }
 
     pub(super) fn fail(&mut self, session: &Session, error: &anyhow::Error) {
         self.conversations_failed += 1;
+        self.latest = Some(Err(format!("{error:#}")));
         self.list(session, "conversation", String::new(), Some(format!("{error:#}")));
     }
 

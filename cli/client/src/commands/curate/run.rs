@@ -5,14 +5,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use serde::Deserialize;
+use serde_json::json;
 
-use super::Args;
+use super::api::Operation;
 use super::digest::{BACKLOG_MIN, CONVERSATIONS_MAX};
-use super::report::{Report, Totals};
+use super::report::Report;
 use super::repository::Checkout;
 use super::session::{Curator, Session, Stop, patiently};
-use crate::client::percent;
-use crate::commands::transfer::progress::Progress;
 use crate::output::{decode, print_error};
 
 /// Conversations of one round. The rest waits for the next.
@@ -28,35 +27,44 @@ struct SessionList {
     next_after: Option<String>,
 }
 
+/// Which conversations a round takes, and how it reads them.
+pub(super) struct Selection {
+    /// `None` for all that the key may read.
+    pub(super) project: Option<String>,
+    pub(super) idle_seconds: u32,
+    /// The instructions of the repository in the current directory go with its conversations.
+    pub(super) reads_checkout: bool,
+    /// A backlog is read as digests. A service reads in full, or an outage of its model would cost the team its decisions of that time.
+    pub(super) digests: bool,
+}
+
 pub(super) struct Rounds<'a> {
-    args: &'a Args,
+    selection: Selection,
     curator: Curator<'a>,
-    totals: Totals,
     failed_at: HashMap<(String, String), Instant>,
 }
 
 impl<'a> Rounds<'a> {
-    pub(super) fn new(args: &'a Args, curator: Curator<'a>) -> Self {
+    pub(super) fn new(selection: Selection, curator: Curator<'a>) -> Self {
         Self {
-            args,
+            selection,
             curator,
-            totals: Totals::default(),
             failed_at: HashMap::new(),
         }
     }
 
-    pub(super) fn round(&mut self, idle_seconds: u32) -> Result<Report> {
+    /// `observe` gets the report so far before each conversation.
+    pub(super) fn round(&mut self, observe: &dyn Fn(&Report)) -> Result<Report> {
         self.curator.asker.budget.renew();
         self.failed_at.retain(|_, at| at.elapsed() < RETRY_AFTER);
-        let progress = Progress::start();
-        let sessions = self.uncurated(idle_seconds)?;
-        let mut report = Report::new(self.args.dry_run, sessions.len());
+        let sessions = self.uncurated()?;
+        let mut report = Report::new(self.curator.dry_run, sessions.len());
         let checkout = self.checkout();
         let mut backlogs = self.backlogs(&sessions);
         // A digest has results for sessions that are further down the list.
         let mut digested = HashMap::new();
         let mut outages = 0;
-        for (number, session) in sessions.iter().enumerate() {
+        for session in &sessions {
             let key = (session.project.clone(), session.session_id.clone());
             let result = match digested.remove(&key) {
                 Some(result) => result,
@@ -64,10 +72,7 @@ impl<'a> Rounds<'a> {
                     continue;
                 }
                 None => {
-                    progress.step(
-                        &format!("curating conversation {} of {}", number + 1, sessions.len()),
-                        None,
-                    );
+                    observe(&report);
                     self.use_instructions(checkout.as_ref(), &session.project);
                     if let Some(backlog) = backlogs.get_mut(session.project.as_str()) {
                         let next = &backlog[..backlog.len().min(CONVERSATIONS_MAX)];
@@ -97,16 +102,12 @@ impl<'a> Rounds<'a> {
                 }
             }
         }
-        if let Some(path) = &self.args.metrics_file {
-            self.totals.add(&report);
-            self.totals.write(path)?;
-        }
         Ok(report)
     }
 
     /// The directory that the command runs in must not stop it.
     fn checkout(&self) -> Option<Checkout> {
-        if !self.args.instructions.is_empty() {
+        if !self.selection.reads_checkout {
             return None;
         }
         let warn = |error: &anyhow::Error| {
@@ -118,16 +119,16 @@ impl<'a> Rounds<'a> {
     }
 
     fn use_instructions(&mut self, checkout: Option<&Checkout>, project: &str) {
-        if self.args.instructions.is_empty() {
+        if self.selection.reads_checkout {
             let own = checkout.map_or("", |checkout| checkout.instructions_for(project));
             own.clone_into(&mut self.curator.asker.repository_instructions);
         }
     }
 
-    /// By project. A service reads in full, or an outage of its model would cost the team its decisions of that time.
+    /// By project.
     fn backlogs<'s>(&self, sessions: &'s [Session]) -> HashMap<&'s str, Vec<&'s Session>> {
         let mut by_project: HashMap<&str, Vec<&Session>> = HashMap::new();
-        if !self.args.watch && !self.args.in_full {
+        if self.selection.digests {
             for session in sessions {
                 by_project.entry(&session.project).or_default().push(session);
             }
@@ -136,22 +137,14 @@ impl<'a> Rounds<'a> {
         by_project
     }
 
-    fn uncurated(&self, idle_seconds: u32) -> Result<Vec<Session>> {
-        let project = self
-            .args
-            .project
-            .as_deref()
-            .map(|name| format!("&project={}", percent(name)));
-        let first = format!(
-            "/api/curation/sessions?idle_seconds={idle_seconds}{}",
-            project.unwrap_or_default()
-        );
-        let (mut sessions, mut path) = (Vec::<Session>::new(), first.clone());
+    fn uncurated(&self) -> Result<Vec<Session>> {
+        let mut request = json!({"idle_seconds": self.selection.idle_seconds, "project": self.selection.project});
+        let mut sessions = Vec::<Session>::new();
         while sessions.len() < SESSIONS_MAX {
-            let page: SessionList = decode(&patiently(|| self.curator.client.get(&path))?)?;
+            let page: SessionList = decode(&patiently(|| self.curator.api.call(Operation::List, &request))?)?;
             sessions.extend(page.sessions);
-            let Some(next) = &page.next_after else { break };
-            path = format!("{first}&after={}", percent(next));
+            let Some(next) = page.next_after else { break };
+            request["after"] = next.into();
         }
         sessions.sort_by(|a, b| a.observed_at.cmp(&b.observed_at));
         Ok(sessions)

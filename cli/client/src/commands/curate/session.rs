@@ -6,11 +6,11 @@ use anyhow::Result;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::api::{CurationApi, Operation};
 use super::ask::Asker;
 use super::batch::Batch;
 use super::operations::Proposed;
 use super::report::Report;
-use crate::client::Client;
 use crate::failure::{self, Failure};
 use crate::output::decode;
 
@@ -80,9 +80,11 @@ struct Skipped {
 }
 
 pub(super) struct Curator<'a> {
-    pub(super) client: &'a Client,
+    pub(super) api: &'a dyn CurationApi,
     pub(super) asker: Asker<'a>,
     pub(super) dry_run: bool,
+    /// It skips a conversation that the server's own curator takes.
+    pub(super) leaves_to_server: bool,
 }
 
 impl Curator<'_> {
@@ -90,7 +92,7 @@ impl Curator<'_> {
         let mut from = session.from;
         while from < session.turn_count {
             let mut batch = self.read(session, self.dry_run.then_some(from)).map_err(Stop::Failed)?;
-            if batch.from == batch.to {
+            if batch.from == batch.to || (self.leaves_to_server && batch.left_to_server) {
                 break;
             }
             let (request, mut proposed) = self.asker.ask(&mut batch, report)?;
@@ -120,7 +122,7 @@ impl Curator<'_> {
         if let Some(erasures) = batch.erasures {
             request["erasures"] = erasures.into();
         }
-        match patiently(|| self.client.post("/api/curation", &request)).and_then(|done| decode::<Applied>(&done)) {
+        match patiently(|| self.api.call(Operation::Apply, &request)).and_then(|done| decode::<Applied>(&done)) {
             Ok(done) if done.already_curated => proposed.clear(),
             Ok(done) if done.error_code == "pending_approval" => report.held_writes += 1,
             Ok(done) => note_skipped(&done.skipped, proposed),
@@ -136,7 +138,7 @@ impl Curator<'_> {
     pub(super) fn read(&self, session: &Session, from: Option<u32>) -> Result<Batch> {
         let request =
             json!({"project": session.project, "session_id": session.session_id, "from": from, "notes": true});
-        decode(&patiently(|| self.client.post("/api/curation/turns", &request))?)
+        decode(&patiently(|| self.api.call(Operation::Read, &request))?)
     }
 }
 

@@ -53,13 +53,18 @@ pub(super) fn pending(rows: TenantRows<'_>, filter: &Pending, now: Millis) -> Re
         Some(Cursor::Sessions(after)) => after,
         _ => return Err(CallError::invalid("after", "is not the next_after of a page")),
     };
-    let page = rows.sessions_after(after.as_ref(), SESSIONS_PER_PAGE);
+    let page = match wanted.as_ref().zip(filter.session_id.as_ref()) {
+        Some((key, id)) => Vec::from_iter(rows.session(key, id).map(|session| (key.clone(), session))),
+        None => rows.sessions_after(after.as_ref(), SESSIONS_PER_PAGE),
+    };
+    let since = filter.since.unwrap_or(i64::MIN);
     let last = page.last().filter(|_| page.len() == SESSIONS_PER_PAGE);
     let next = last.map(|(key, session)| Cursor::Sessions(Some((key.clone(), session.session_id.clone()))));
     let idle_since = now.plus(-i64::from(filter.idle_seconds) * Millis::SECOND);
     let due = page.into_iter().filter(|(key, session)| {
         wanted.as_ref().is_none_or(|wanted| wanted == key)
             && session.curated_turns < session.turn_count
+            && session.last_used_at.0 >= since
             && (filter.idle_seconds == 0 || session.last_used_at <= idle_since)
     });
     let sessions = due.map(|(key, session)| {
@@ -74,7 +79,7 @@ pub(super) fn pending(rows: TenantRows<'_>, filter: &Pending, now: Millis) -> Re
         }
     });
     Ok(CurationReply {
-        sessions: sessions.collect(),
+        sessions: sessions.filter(|session| session.observed_at >= since).collect(),
         next: next.map(|next| next.to_string()).unwrap_or_default(),
         ..CurationReply::default()
     })
