@@ -77,6 +77,12 @@ impl ServerCurator {
     }
 
     /// Whether a person's own curator can leave this conversation to it.
+    pub(crate) async fn relieves(&self, app: &App, asker: &Caller, conversation: &wire::Scope) -> bool {
+        let status = self.status.lock().clone();
+        !status.failing && !status.over_budget && self.takes(app, asker, conversation).await
+    }
+
+    /// A round can last hours, so this is asked again before each read.
     pub(crate) async fn takes(&self, app: &App, asker: &Caller, conversation: &wire::Scope) -> bool {
         let Ok(caller) = self.caller(app).await else {
             return false;

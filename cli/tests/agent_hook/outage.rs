@@ -58,7 +58,10 @@ fn the_copy_serves_its_own_server_for_three_days_and_states_its_age() {
         assert!(told.contains(RULE) && told.contains("71h old"), "{told}");
     }
     let elsewhere = team.server.mcp_url.replace("127.0.0.1", "localhost");
-    let key_file = format!("--key-file={}", team.server.ready["key_file"].as_str().unwrap());
+    let key = team.home().join("key");
+    fs::write(&key, &team.server.api_key).unwrap();
+    fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).unwrap();
+    let key_file = format!("--key-file={}", key.display());
     assert!(!told_during_an_outage(&team, "SessionStart", &["--url", &elsewhere, &key_file]).contains(RULE));
     grow_older(1);
     assert!(!told_during_an_outage(&team, "SessionStart", &[]).contains(RULE));

@@ -79,9 +79,13 @@ fn a_held_conversation_is_one_approval_and_stays_in_the_spool() {
     approve_the_only_one();
     assert_eq!(team.machine().turns(), [""; 0]);
     run(&team, "quota set --tenant-id dev --stored-bytes 1000000");
-    assert!(ana.hook(&team.dir, "b", "SessionStart", json!({}))["systemMessage"].is_null());
+    let greeting = ana.hook(&team.dir, "b", "SessionStart", json!({}))["systemMessage"].take();
+    assert!(!greeting.to_string().contains("approv"), "{greeting}");
     approve_the_only_one();
-    assert!(ana.hook(&team.dir, "c", "SessionStart", json!({}))["systemMessage"].is_null());
+    assert_eq!(
+        ana.hook(&team.dir, "c", "SessionStart", json!({}))["systemMessage"],
+        greeting
+    );
     assert!(team.page()["others"].to_string().contains("Kafka"));
     assert_eq!(team.machine().turns().len(), 4);
 }

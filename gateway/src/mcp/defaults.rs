@@ -21,6 +21,11 @@ pub(crate) fn are_all(query: &str) -> bool {
 pub(super) fn of(uri: &http::Uri) -> Result<Arguments, Fault> {
     let mut defaults = Arguments::new();
     for (name, value) in form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes()) {
+        // Passing over it would give an end user's words to the team.
+        if name == "user_id" {
+            let what = "a connection's URL takes no 'user_id'; send it with each call, or in the header Waggle-User";
+            return Err(Fault::validation(&name, what));
+        }
         if !NAMES.contains(&&*name) {
             continue;
         }

@@ -273,11 +273,14 @@ impl Operation for ReadUncurated {
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let (scope, from) = (self.conversation.into_wire(), self.from);
-        let server_curator = cx.app.curator.get().filter(|_| !cx.caller.identity.is_server_curator);
-        let left_to_server = match server_curator.zip(scope.as_ref()) {
-            Some((curator, scope)) => Box::pin(curator.takes(cx.app, cx.caller, scope)).await,
-            None => false,
-        };
+        let mut left_to_server = false;
+        if let Some((curator, scope)) = cx.app.curator.get().zip(scope.as_ref()) {
+            if !cx.caller.identity.is_server_curator {
+                left_to_server = Box::pin(curator.relieves(cx.app, cx.caller, scope)).await;
+            } else if !Box::pin(curator.takes(cx.app, cx.caller, scope)).await {
+                return Ok(Reply::from(UncuratedTurns::default()));
+            }
+        }
         let reply = send(
             cx,
             Action::Read(request::Read {

@@ -26,6 +26,10 @@ impl UserId {
         }
     }
 
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+
     /// The user's project. `given` is the application's project, or already that of this user.
     pub fn project_in(&self, given: &str) -> Result<String, Problem> {
         let refused = |why: &str| Err(Problem::new(None, FIELD, why));

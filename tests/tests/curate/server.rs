@@ -90,7 +90,11 @@ async fn it_reads_only_new_conversations_that_it_was_let_into() -> Result<()> {
     ana.set_members(json!({"name": "board", "add": [ana.id]})).await?;
     ana.set_members(json!({"name": "wiki", "everybody_reads": true, "add": [ana.id]}))
         .await?;
-    ana.call("POST /api/admin/projects", json!({"add": ["api"]})).await?;
+    ana.call(
+        "POST /api/admin/projects",
+        json!({"changes": [{"action": "add", "name": "api"}], "create": true}),
+    )
+    .await?;
     ana.say("api", "old", "Fold the old flags").await?;
     status(&operator, Value::is_null).await?;
     server.stop()?;
@@ -129,6 +133,9 @@ async fn it_reads_only_new_conversations_that_it_was_let_into() -> Result<()> {
         assert!(!is_left_to_server(&ana, project, session).await?, "{project}");
     }
 
+    ana.say("api", "old", "And stow the old flags").await?;
+    is_sent(&rig, "stow").await?;
+
     let people = ana.get("/api/admin/people").await?;
     let mut people = people["people"].as_array().context("people")?.iter();
     let curator = people
@@ -150,13 +157,17 @@ async fn its_backlog_its_budget_and_its_last_error_are_shown() -> Result<()> {
     let rig = Rig::start().await?;
     let (server, operator) = start(&rig, "poor", Some("--curator-tokens=10"))?;
     let ana = operator.issue("Ana", json!({"scopes": ALL})).await?;
-    ana.call("POST /api/admin/projects", json!({"add": ["api"]})).await?;
+    ana.call(
+        "POST /api/admin/projects",
+        json!({"changes": [{"action": "add", "name": "api"}], "create": true}),
+    )
+    .await?;
     ana.say("api", "first", "Oil the winch").await?;
     status(&operator, |curator| {
         curator["backlog"] == 1 && curator["over_budget"] == true
     })
     .await?;
-    assert!(rig.requests().is_empty() && is_left_to_server(&ana, "api", "first").await?);
+    assert!(rig.requests().is_empty() && !is_left_to_server(&ana, "api", "first").await?);
     server.stop()?;
 
     rig.will_reply(Ok("Ahoy".to_owned()));
@@ -174,7 +185,9 @@ async fn its_backlog_its_budget_and_its_last_error_are_shown() -> Result<()> {
         .output()?;
     let screen = String::from_utf8(screen.stdout)?;
     assert!(
-        screen.contains("curator  scripted, backlog 1\n") && screen.contains("no JSON object"),
+        screen.contains("curator  scripted, backlog 1\n")
+            && screen.contains("cannot be used")
+            && !screen.contains("Ahoy"),
         "{screen}"
     );
     server.stop()

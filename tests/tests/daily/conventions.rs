@@ -21,7 +21,9 @@ async fn curate(caller: &Caller, session: &str, said: &str, rule: &str, replaces
             old.push(memory["id"].clone());
         }
     }
-    let note = json!({"kind": "rule", "content": rule, "turn_index": 0, "quote": said, "supersedes": old});
+    // A model quotes the end of a longer message.
+    let quote = said.rsplit("; ").next();
+    let note = json!({"kind": "rule", "content": rule, "turn_index": 0, "quote": quote, "supersedes": old});
     let body = json!({"project": API, "session_id": session, "from": 0, "to": 2, "add": [note]});
     caller.call("POST /api/curation", body).await
 }
@@ -63,6 +65,34 @@ async fn only_the_replaced_correction_is_outdated() -> Result<()> {
     for line in told(&office.ana, "should I format the code with black or with ruff?", "ruff").await? {
         let is_old = line.contains("with black here");
         assert_eq!(line.contains("outdated"), is_old, "{line}");
+    }
+    office.dev.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reversal_with_all_the_old_words_replaces_its_rule() -> Result<()> {
+    let office = Office::start().await?;
+    let old_rule = "Use uv for installs.";
+    curate(
+        &office.ana,
+        "old",
+        "no, we always use uv for installs here",
+        old_rule,
+        "",
+    )
+    .await?;
+    let change = "uv keeps breaking our installs; we moved to poetry";
+    curate(
+        &office.ben,
+        "new",
+        change,
+        "Use poetry instead of uv for installs.",
+        old_rule,
+    )
+    .await?;
+    assert!(!page(&office.ana).await?.contains(old_rule));
+    for line in told(&office.ana, "should I use uv or poetry for installs?", "poetry").await? {
+        assert_eq!(line.contains("outdated"), line.contains("installs here"), "{line}");
     }
     office.dev.stop()
 }

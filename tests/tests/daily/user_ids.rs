@@ -92,6 +92,12 @@ async fn a_user_who_is_missing_contradicted_or_stored_in_another_form_is_refused
         let (given, reply) = caller.send("POST /api/tools/store_node", &arguments).await?;
         assert_eq!(given, status, "{arguments}: {reply}");
     }
+    let message = json!({"role": "user", "content": "Keeps ducks", "user_id": "otto"});
+    let handoff = json!({"project": "app", "messages": [message]});
+    assert_eq!(app.send("POST /api/transcripts/handoff", &handoff).await?.0, 400);
+    let store = json!({"name": "store_node", "arguments": note("app", "Keeps ducks")});
+    let reply = app.rpc("/mcp?user_id=otto", "tools/call", store).await?;
+    assert!(reply.contains("takes no 'user_id'"), "{reply}");
     assert!(!office.ben.finds("Keeps ducks", "Keeps ducks").await?);
     assert_eq!(list(&app.get("/api/users?project=app").await?, "users")?.len(), 3);
     office.dev.stop()

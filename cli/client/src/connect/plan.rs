@@ -80,6 +80,7 @@ pub(crate) fn as_written(client: &Client, gateway: &Target, text: &str) -> Optio
         {
             return None;
         }
+        target.way = Way::Bridge;
         target.bridge = Bridge {
             program: program.clone(),
             arguments: arguments.to_vec(),

@@ -161,8 +161,10 @@ fn add_link(
         if !is_curated(&source) || has_conflict(tx, source.id, target.id) {
             return None;
         }
-        let yields =
-            tx.format >= FormatVersion::TENTH && relationship == Relationship::Updates && yields_to(&target, &source);
+        let yields = tx.format >= FormatVersion::TENTH
+            && relationship == Relationship::Updates
+            && yields_to(&target, &source)
+            && last_asserted(tx, &target) <= read_until;
         if let Some(rival) = rival_of(tx, target.id) {
             if !is_open(&rival, tx.now) || has_conflict(tx, source.id, rival.id) {
                 return None;

@@ -141,7 +141,7 @@ pub fn is_only_curated(memory: &Memory) -> bool {
 }
 
 impl TenantRows<'_> {
-    /// Whether a curator has replaced a memory by one that has all of its words.
+    /// Whether a curator has replaced a memory by one that says the same.
     pub fn is_rewording(&self, later: MemoryId, earlier: MemoryId) -> bool {
         let link = self.link_of(later, Relationship::Updates, earlier);
         let resolution = link.and_then(|link| link.resolution);

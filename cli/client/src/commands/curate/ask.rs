@@ -50,7 +50,7 @@ impl Asker<'_> {
                 },
                 Ok(Reply {
                     refusal: Some(refusal), ..
-                }) => return Err(Stop::Failed(anyhow!("the model refused: {refusal:.300}"))),
+                }) => return Err(unusable(anyhow!("the model refused: {refusal:.300}"))),
                 Ok(reply) if reply.is_prompt_cut => (
                     format!("the server read only {} tokens", reply.input_tokens),
                     Some(self.model.note_cut(reply.input_tokens)),
@@ -73,7 +73,7 @@ impl Asker<'_> {
                     }
                     return Err(Stop::Failed(anyhow!("the reply was cut off; raise --max-reply-tokens")));
                 }
-                Ok(reply) => return batch.read_reply(&reply.text).map_err(Stop::Failed),
+                Ok(reply) => return batch.read_reply(&reply.text).map_err(unusable),
             };
             self.model.shrink(&question, context);
         }
@@ -113,12 +113,25 @@ impl Asker<'_> {
                 reply.input_tokens.saturating_add(reply.output_tokens)
             }
             Err(error) if error.is::<NotSent>() || error.is::<UsageLimit>() => 0,
-            Err(error) if error.is::<ApiError>() => question.tokens(),
-            Err(_) => reserved,
+            Err(error) => match error.downcast_ref::<ApiError>().map(|api| api.kind) {
+                // A wrong key must not use up the day on which somebody mends it.
+                Some(ErrorKind::Misconfigured | ErrorKind::RateLimit) => 0,
+                Some(_) => question.tokens(),
+                None => reserved,
+            },
         };
         self.budget.charge(reserved, cost).map_err(Stop::Failed)?;
         Ok(reply)
     }
+}
+
+/// The cause below it may quote the conversation.
+#[derive(Debug, thiserror::Error)]
+#[error("the model's reply cannot be used")]
+pub(super) struct UnusableReply;
+
+fn unusable(cause: anyhow::Error) -> Stop {
+    Stop::Failed(cause.context(UnusableReply))
 }
 
 fn is_timeout(error: &anyhow::Error) -> bool {

@@ -7,7 +7,9 @@ use std::path::Path;
 use anyhow::{Context as _, Result};
 use serde::Serialize;
 use tempfile::TempPath;
+use waggle_formats::model_api::{ApiError, ErrorKind};
 
+use super::ask::UnusableReply;
 use super::operations::Proposed;
 use super::session::Session;
 use crate::failure::{self, Failure};
@@ -93,7 +95,15 @@ impl Report {
 
     pub(super) fn fail(&mut self, session: &Session, error: &anyhow::Error) {
         self.conversations_failed += 1;
-        self.latest = Some(Err(format!("{error:#}")));
+        // A server's status shows this, also to those who may not read the conversation.
+        let without_text = match error.downcast_ref::<ApiError>() {
+            Some(api) if api.kind != ErrorKind::Misconfigured => {
+                format!("the model's endpoint answered {}", api.status)
+            }
+            _ if error.is::<UnusableReply>() => UnusableReply.to_string(),
+            _ => format!("{error:#}"),
+        };
+        self.latest = Some(Err(without_text));
         self.list(session, "conversation", String::new(), Some(format!("{error:#}")));
     }
 

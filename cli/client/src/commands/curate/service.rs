@@ -15,6 +15,8 @@ use super::session::{Curator, pause};
 use crate::failure::Failure;
 
 const INTERVAL_SECONDS_MAX: u32 = 60;
+/// After each round that ends in a failure, the pause doubles this often at most.
+const DOUBLINGS_MAX: u32 = 4;
 
 #[derive(Clone, clap::Args)]
 pub struct ServiceArgs {
@@ -101,10 +103,15 @@ impl ServiceArgs {
         };
         let mut rounds = Rounds::new(selection, curator);
         let mut backlog = 0;
+        let mut doublings = 0;
         loop {
             match rounds.round(&|report| observe(report.into())) {
                 Ok(report) => {
                     backlog = report.conversations_left;
+                    doublings = match report.latest {
+                        Some(Err(_)) => DOUBLINGS_MAX.min(doublings + 1),
+                        _ => 0,
+                    };
                     observe((&report).into());
                 }
                 Err(error) => observe(RoundState {
@@ -113,9 +120,8 @@ impl ServiceArgs {
                     latest: Some(Err(Failure::from_error(&error).what)),
                 }),
             }
-            pause(Duration::from_secs(
-                self.curator_idle_seconds.clamp(1, INTERVAL_SECONDS_MAX).into(),
-            ));
+            let seconds = self.curator_idle_seconds.clamp(1, INTERVAL_SECONDS_MAX) << doublings;
+            pause(Duration::from_secs(seconds.into()));
         }
     }
 }

@@ -14,7 +14,6 @@ use waggle_domain::state::curation::{
 };
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_language::content_words::words_of;
 use waggle_proto::wire::curation_reply::Skipped;
 use waggle_proto::wire::curation_request::{Apply, End};
 use waggle_proto::wire::{self, CurationReply};
@@ -179,15 +178,9 @@ fn check(rows: TenantRows<'_>, scope: Scope, request: &Apply, page: &Page, now: 
                 if replaced.len() < add.supersedes.len() {
                     skip("supersedes", position, KEEPS_TYPED);
                 }
-                let words = words_of(&new.content);
                 for old in &replaced {
                     let link = link(new.id, old.id, relationship_to(&sources, add, old));
-                    reworded.extend(
-                        words_of(&old.content)
-                            .iter()
-                            .all(|word| words.contains(word))
-                            .then_some(link.id),
-                    );
+                    reworded.extend(super::notes::rewords(&new.content, &old.content).then_some(link.id));
                     links.push(link);
                 }
                 memories.push(new);

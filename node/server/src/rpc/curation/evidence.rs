@@ -53,9 +53,13 @@ pub(super) struct Quote {
 }
 
 impl Quote {
-    /// Typed words have no say on a rule about something else.
+    /// Typed words have no say on a rule about something else. A model often quotes the new choice, and the message names the old beside it.
     pub(super) fn authority_on(&self, note: &str) -> Authority {
-        let is_related = !informative_terms(note).is_disjoint(&informative_terms(&self.evidence.text))
+        let mut said = self.evidence.text.clone();
+        if self.turn.role == Role::User {
+            said = format!("{said}\n{}", typed(&self.turn.text));
+        }
+        let is_related = !informative_terms(note).is_disjoint(&informative_terms(&said))
             || is_worded_from(note, &self.evidence.text);
         self.authority.min(if is_related {
             Authority::Typed

@@ -12,6 +12,7 @@ use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::command::{NewEvidence, NewMemory};
 use waggle_domain::state::curation::{DEMOTED, NoteChange, TAG, is_curated, is_extracted};
 use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::content_words::words_of;
 use waggle_language::deleted::is_deleted;
 use waggle_language::extract::first_words;
 use waggle_language::extract::secrets::find_secrets;
@@ -125,15 +126,28 @@ pub(super) fn demotion(note: &Memory, room: &Cell<usize>) -> Result<NoteChange, 
     Ok(NoteChange::Demote)
 }
 
-/// Only what a person has typed about a memory that was stored on purpose replaces that memory. Other evidence opens a conflict.
+/// Only a person's own words about a memory that was stored on purpose replace that memory. Other evidence opens a conflict, as does a
+/// quoted question whose answer came from elsewhere.
 pub(super) fn relationship_to(sources: &Sources<'_>, add: &Add, old: &Memory) -> Relationship {
     let quote = sources.find(add.turn_index, &add.quote);
-    let is_typed = quote.is_ok_and(|quote| quote.authority_on(&old.content) == Authority::Typed);
+    let is_typed = quote.is_ok_and(|quote| {
+        quote.authority_on(&old.content) == Authority::Typed
+            && quote.has_wording_of(add.content.trim(), &format!("{}\n", old.content))
+    });
     if is_typed || is_extracted(old) || is_curated(old) {
         Relationship::Updates
     } else {
         Relationship::Contradicts
     }
+}
+
+/// Whether a note says what an older one said, and perhaps more. "Use poetry instead of uv" has every word of "Use uv" too, so the words
+/// must be the same, or the new ones must follow the old text.
+pub(super) fn rewords(new: &str, old: &str) -> bool {
+    let continues = new
+        .to_lowercase()
+        .starts_with(old.to_lowercase().trim_end_matches(['.', '!']));
+    continues || words_of(new) == words_of(old)
 }
 
 /// Removes from `replaced` what the evidence cannot replace.

@@ -61,11 +61,18 @@ pub(super) fn pending(rows: TenantRows<'_>, filter: &Pending, now: Millis) -> Re
     let last = page.last().filter(|_| page.len() == SESSIONS_PER_PAGE);
     let next = last.map(|(key, session)| Cursor::Sessions(Some((key.clone(), session.session_id.clone()))));
     let idle_since = now.plus(-i64::from(filter.idle_seconds) * Millis::SECOND);
+    // An import brings old conversations now, and an application may go on with one for ever.
+    let goes_on = |key: &str, session: &str, turn_count: u32| {
+        let last = rows.turn_at(key, session, turn_count - 1);
+        let last = last.and_then(|id| rows.turn_without_body(id));
+        last.is_none_or(|(turn, _)| turn.observed_at.0 >= since)
+    };
     let due = page.into_iter().filter(|(key, session)| {
         wanted.as_ref().is_none_or(|wanted| wanted == key)
             && session.curated_turns < session.turn_count
             && session.last_used_at.0 >= since
             && (filter.idle_seconds == 0 || session.last_used_at <= idle_since)
+            && (filter.since.is_none() || goes_on(key, &session.session_id, session.turn_count))
     });
     let sessions = due.map(|(key, session)| {
         let first = rows.turn_at(&key, &session.session_id, session.curated_turns);
@@ -79,7 +86,7 @@ pub(super) fn pending(rows: TenantRows<'_>, filter: &Pending, now: Millis) -> Re
         }
     });
     Ok(CurationReply {
-        sessions: sessions.filter(|session| session.observed_at >= since).collect(),
+        sessions: sessions.collect(),
         next: next.map(|next| next.to_string()).unwrap_or_default(),
         ..CurationReply::default()
     })
