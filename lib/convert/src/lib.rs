@@ -1,7 +1,7 @@
 //! Turns office files, web pages and transcripts into Markdown, as their reader sees them (docs/develop/design/documents.md).
 //!
 //! An office file is repaired and then parsed by anydoc. Every kind ends in anydoc's model, for which there is one writer.
-//! Only the two programs link this crate, and they run it in a child process.
+//! Only the two programs link this crate. They run it in a child process, for an import and for the gateway.
 
 mod captions;
 mod html;
@@ -30,19 +30,22 @@ pub struct Converted {
 /// `extension` is in lower case. The bytes of HTML, CSV and captions are UTF-8.
 pub fn convert(extension: &str, bytes: &[u8]) -> Result<Converted, Error> {
     let mut report = Report::default();
-    let mut title = String::new();
+    let mut options = write::Options {
+        // A sheet's bold cells only tell where its headers are.
+        marks_bold: extension != "xlsx",
+        ..write::Options::default()
+    };
     let document = match extension {
         "docx" => office(bytes, Format::Docx, repair::word::repair, &mut report)?,
         "odt" => office(bytes, Format::Odt, repair::open_document::repair, &mut report)?,
         "pptx" => repair::slides::with_headed_notes(office(bytes, Format::Pptx, repair::slides::repair, &mut report)?),
-        "xlsx" => repair::sheets::read(bytes, &mut report)?,
-        "csv" => values::read(&String::from_utf8_lossy(bytes))?,
+        "xlsx" => repair::sheets::read(bytes, &mut options.headers, &mut report)?,
+        "csv" => values::read(&String::from_utf8_lossy(bytes), &mut options.headers, &mut report)?,
         "vtt" => captions::read(&String::from_utf8_lossy(bytes))?,
-        "html" | "htm" => html::read(&String::from_utf8_lossy(bytes), &mut title, &mut report)?,
+        "html" | "htm" => html::read(&String::from_utf8_lossy(bytes), &mut options.title, &mut report)?,
         _ => return Err(Error::Damaged("no reader takes this kind of file".to_owned())),
     };
-    // A sheet's bold cells only tell where its headers are.
-    let text = write::markdown(&document, &title, extension != "xlsx", &mut report)?;
+    let text = write::markdown(&document, options, &mut report)?;
     Ok(Converted { text, report })
 }
 

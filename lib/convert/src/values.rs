@@ -1,17 +1,18 @@
-//! Reads a CSV file as a table.
+//! Reads a CSV file as one table, under its first row with two values.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anydoc::model::{Block, Cell, Document, Inline, Table, TableKind};
 
-use crate::report::{Error, ROWS_MAX};
+use crate::report::{Error, ROWS_MAX, Report};
+use crate::write::Headers;
 
 /// The rows that decide the separator.
 const SAMPLE_ROWS: usize = 20;
 /// The last wins a tie. A file with semicolons often has a decimal comma in every row, and the reverse is rare.
 const SEPARATORS: [u8; 4] = *b"|,;\t";
 
-pub(crate) fn read(file: &str) -> Result<Document, Error> {
+pub(crate) fn read(file: &str, headers: &mut Headers, report: &mut Report) -> Result<Document, Error> {
     let file = file.trim_start_matches('\u{feff}');
     // Excel names the separator in a first line, which it does not show.
     let (first, rest) = file.split_once('\n').unwrap_or((file, ""));
@@ -26,21 +27,35 @@ pub(crate) fn read(file: &str) -> Result<Document, Error> {
         ),
     };
     let mut rows = Vec::new();
-    let mut filled = 0;
+    let mut names: Option<BTreeSet<usize>> = None;
+    let mut unnamed = BTreeSet::<usize>::new();
     for record in reader(text, separator).into_records() {
         let record = record.map_err(|error| Error::Damaged(error.to_string()))?;
-        let start = record.position().map_or(0, csv::Position::byte);
-        if follows_empty_line(text, usize::try_from(start).unwrap_or(0)) {
-            rows.push(Vec::new());
+        let columns = BTreeSet::from_iter((0..record.len()).filter(|column| !record[*column].trim().is_empty()));
+        if columns.is_empty() {
+            continue;
         }
-        filled += usize::from(record.iter().any(|value| !value.trim().is_empty()));
-        if filled > ROWS_MAX || rows.len() > 20 * ROWS_MAX {
+        if rows.len() == ROWS_MAX {
             return Err(Error::TooManyRows);
+        }
+        // In a file of two columns, the corner above the rows' names may be empty.
+        let is_header = columns.len() > 1 || (record.len() == 2 && columns.contains(&1));
+        if let Some(names) = &names {
+            unnamed.extend(columns.difference(names));
+        } else if is_header {
+            headers.push_back(BTreeSet::from([rows.len()]));
+            names = Some(columns);
         }
         rows.push(record.iter().map(cell).collect());
     }
+    if let Some(column) = unnamed.first() {
+        report.warn(format!(
+            "has no name for column {}; its first row with two values is taken as the header",
+            column + 1
+        ));
+    }
     let mut document = Document::default();
-    if filled > 0 {
+    if !rows.is_empty() {
         document
             .blocks
             .push(Block::Table(Table::from_rows(rows, 0, TableKind::Data)));
@@ -62,18 +77,6 @@ fn fitness(text: &str, separator: u8) -> (usize, usize) {
     }
     let usual = rows_by_width.into_iter().map(|(width, rows)| (rows, width)).max();
     usual.filter(|(_, width)| *width > 1).unwrap_or_default()
-}
-
-/// The parser skips an empty line, which may part two tables.
-fn follows_empty_line(text: &str, start: usize) -> bool {
-    let (before, after) = text.as_bytes().split_at(start.min(text.len()));
-    let is_line_end = |byte: &&u8| matches!(byte, b'\r' | b'\n');
-    let around = before
-        .iter()
-        .rev()
-        .take_while(is_line_end)
-        .chain(after.iter().take_while(is_line_end));
-    around.filter(|byte| **byte == b'\n').count() > 1
 }
 
 fn cell(value: &str) -> Cell {

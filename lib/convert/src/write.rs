@@ -4,19 +4,28 @@ mod header;
 mod inline;
 mod table;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use anydoc::model::{Block, Document, List, MarkerKind};
+use anydoc::model::{Block, Document, List, MarkerKind, inlines_to_plain_text};
 
 use crate::report::{Error, Report, TEXT_BYTES_MAX};
 use inline::Place;
 
-pub(crate) fn markdown(
-    document: &Document,
-    title: &str,
-    marks_bold: bool,
-    report: &mut Report,
-) -> Result<String, Error> {
+/// Contracts number their clauses with a heading's style, so a longer heading is a paragraph.
+const HEADING_BYTES_MAX: usize = 200;
+
+/// For each table in order, the numbers of the rows that the file declares as headers.
+pub(crate) type Headers = VecDeque<BTreeSet<usize>>;
+
+/// What anydoc's model has no place for.
+#[derive(Default)]
+pub(crate) struct Options {
+    pub(crate) title: String,
+    pub(crate) marks_bold: bool,
+    pub(crate) headers: Headers,
+}
+
+pub(crate) fn markdown(document: &Document, options: Options, report: &mut Report) -> Result<String, Error> {
     let notes = document
         .notes
         .iter()
@@ -25,9 +34,11 @@ pub(crate) fn markdown(
         notes: notes.collect(),
         numbers: BTreeMap::new(),
         waiting: Vec::new(),
-        marks_bold,
+        marks_bold: options.marks_bold,
+        headers: options.headers,
         pictures: 0,
-        has_tables_side_by_side: false,
+        heading: String::new(),
+        doubts: BTreeMap::new(),
         room: TEXT_BYTES_MAX,
     };
     let mut paragraphs = Vec::new();
@@ -41,17 +52,25 @@ pub(crate) fn markdown(
         }
     }
     report.leave_out("picture", writer.pictures);
-    if writer.has_tables_side_by_side {
-        report.warn("has tables side by side, which are stored as one, so a row may be under the wrong header; put them below each other");
+    for (doubt, mut headings) in writer.doubts {
+        headings.remove("");
+        if headings.is_empty() {
+            report.warn(doubt);
+        } else {
+            report.warn(format!("{doubt}; see {}", Vec::from_iter(headings).join(", ")));
+        }
     }
     let text = paragraphs.join("\n\n") + "\n";
     if text.contains(|c| c == char::REPLACEMENT_CHARACTER || ('\u{e000}'..='\u{f8ff}').contains(&c)) {
         report.warn("has signs that only a special font can show, so their meaning is lost");
     }
-    if title.is_empty() {
+    if options.title.is_empty() {
         return Ok(text);
     }
-    Ok(format!("---\ntitle: {}\n---\n\n{text}", serde_json::Value::from(title)))
+    Ok(format!(
+        "---\ntitle: {}\n---\n\n{text}",
+        serde_json::Value::from(options.title)
+    ))
 }
 
 struct Writer<'a> {
@@ -61,8 +80,13 @@ struct Writer<'a> {
     /// The notes of the open block.
     waiting: Vec<(usize, &'a [Block])>,
     marks_bold: bool,
+    /// Of the tables that are not yet written.
+    headers: Headers,
     pictures: usize,
-    has_tables_side_by_side: bool,
+    /// The last one, which names a sheet or a slide.
+    heading: String,
+    /// Each warning about a table, with the headings above those tables.
+    doubts: BTreeMap<&'static str, BTreeSet<String>>,
     /// The bytes that may still be written.
     room: usize,
 }
@@ -71,6 +95,10 @@ impl Writer<'_> {
     fn spend(&mut self, bytes: usize) -> Result<(), Error> {
         self.room = self.room.checked_sub(bytes).ok_or(Error::TooLong)?;
         Ok(())
+    }
+
+    fn doubt(&mut self, warning: &'static str) {
+        self.doubts.entry(warning).or_default().insert(self.heading.clone());
     }
 
     fn blocks(&mut self, blocks: &[Block]) -> Result<Vec<String>, Error> {
@@ -84,8 +112,12 @@ impl Writer<'_> {
     /// The paragraphs of Markdown, of which none is empty.
     fn block(&mut self, block: &Block) -> Result<Vec<String>, Error> {
         let text = match block {
+            Block::Heading { content, .. } if inlines_to_plain_text(content).len() > HEADING_BYTES_MAX => {
+                self.inlines(content, Place::Paragraph)?
+            }
             Block::Heading { level, content, .. } => {
                 let title = self.inlines(content, Place::Heading)?;
+                self.heading = inlines_to_plain_text(content);
                 let marks = "#".repeat(usize::from(*level).clamp(1, 6));
                 if title.is_empty() {
                     title

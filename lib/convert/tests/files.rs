@@ -104,6 +104,28 @@ pub(crate) fn workbook(sheet: &str) -> Vec<u8> {
     ])
 }
 
+/// `names` are the workbook's defined names, and `tables` the ranges of the sheet's defined tables.
+#[allow(dead_code, reason = "the fuzz target has no use for it")]
+pub(crate) fn one_sheet(sheet: &str, styles: &str, names: &str, tables: &[&str]) -> Vec<u8> {
+    let main = format!(r#"<sheets><sheet name="Plan" r:id="a.xml"/></sheets><definedNames>{names}</definedNames>"#);
+    let files = Vec::from_iter((0..tables.len()).map(|at| format!("table{at}.xml")));
+    let mut parts = vec![
+        relations("", &[("officeDocument", "xl/workbook.xml")]),
+        relations("xl/workbook.xml", &[("worksheet", "a.xml"), ("styles", "styles.xml")]),
+        relations(
+            "xl/a.xml",
+            &Vec::from_iter(files.iter().map(|file| ("table", file.as_str()))),
+        ),
+        part("xl/workbook.xml", "workbook", &main),
+        part("xl/styles.xml", "styleSheet", styles),
+        part("xl/a.xml", "worksheet", sheet),
+    ];
+    for (file, range) in files.iter().zip(tables) {
+        parts.push(part(&format!("xl/{file}"), &format!("table ref='{range}'"), ""));
+    }
+    archive(&parts)
+}
+
 /// The start tags of each kind. One that ends in a slash has no content.
 const TAGS: [(&str, &str); 5] = [
     (

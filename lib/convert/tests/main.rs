@@ -1,6 +1,8 @@
 //! What each kind of file becomes. The word SECRET is in everything that an author has hidden.
 
 mod files;
+mod headers;
+mod slides;
 mod values;
 
 use std::fs;
@@ -33,9 +35,8 @@ fn add_parts(folder: &Path, prefix: &str, parts: &mut Vec<(String, String)>) -> 
     Ok(())
 }
 
-/// Studio's tests read the same files, and expect the same text.
 #[test]
-fn the_files_that_studio_shares_give_their_text() -> std::io::Result<()> {
+fn the_sample_files_give_their_text() -> std::io::Result<()> {
     let shared = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/shared");
     let mut parts = Vec::new();
     add_parts(&shared.join("terms.docx"), "", &mut parts)?;
@@ -211,8 +212,8 @@ fn a_drawing_with_an_arrow_is_reported() {
 
 #[test]
 fn a_files_own_characters_are_no_markup() {
-    let page = "<p># 1<br>---<p>&lt;!-- a --&gt; {% comment %} 2*3 &lt;b&gt; snake_case [a](b)";
-    let expected = "\\# 1\n\\---\n\n<\\!-- a --> {\\% comment %} 2\\*3 \\<b> snake_case [a]\\(b)\n";
+    let page = "<p># 1<br>---<p>&lt;!-- a --&gt; {% comment %} 2*3 &lt;b&gt; snake_case [a](b)<p>- 5<br>2027. A";
+    let expected = "\\# 1\n\\---\n\n<\\!-- a --> {\\% comment %} 2\\*3 \\<b> snake_case [a]\\(b)\n\n\\- 5\n2027\\. A\n";
     assert_eq!(read("html", page).text, expected);
 }
 

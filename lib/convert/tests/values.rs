@@ -8,20 +8,21 @@ fn csv(text: &str) -> String {
 }
 
 #[test]
-fn a_header_is_all_rows_down_to_the_fullest() {
-    let text = csv("Travel limits,2027-01-01,\n,Hotel,Meals\nOslo,180,60\nRome,140,45\n");
-    let header = text.lines().find(|line| line.starts_with('|')).unwrap_or_default();
-    assert!(header.contains("Hotel") && header.contains("Meals"), "{text}");
-}
-
-#[test]
-fn only_a_row_like_a_header_starts_another_table() {
-    let tables = |text: &str| csv(text).lines().filter(|line| line.contains("---")).count();
-    assert_eq!(
-        tables("Hotel,2026,2027\nOslo,170,180\n\nMeals,2026,2027\nOslo,55,60\n"),
-        2
+fn a_csv_file_is_one_table_under_its_first_row_with_two_values() {
+    let converted = read(
+        "csv",
+        "Staff\nName,Notes,\nAnn,likes tea,left in May\n\nName,Notes,\nBob,likes coffee,\n",
     );
-    assert_eq!(tables("Team,Lead\nSales,Ida\n\nSupport,Jon\nLegal,Eva\n"), 1);
+    let start = "Staff\n\n| Name | Notes | |\n|---|---|---|\n| Ann | likes tea | left in May |\n";
+    assert!(converted.text.starts_with(start), "{}", converted.text);
+    assert_eq!(converted.text.matches("|---|\n").count(), 1);
+    assert!(format!("{:?}", converted.report).contains("no name for column 3"));
+    assert!(
+        read("csv", "Name,Notes,\nBob,likes coffee,\n")
+            .report
+            .warnings
+            .is_empty()
+    );
 }
 
 #[test]
@@ -54,45 +55,45 @@ fn a_long_speech_is_one_paragraph() {
 }
 
 #[test]
-fn a_slide_is_read_by_columns_and_not_as_it_was_drawn() {
-    let shape = |x: u32, y: u32, text: &str| {
-        format!(
-            "<p:sp><p:nvSpPr><p:cNvPr/><p:nvPr/></p:nvSpPr><p:spPr><a:xfrm><a:off x='{x}' y='{y}'/><a:ext cx='200' cy='90'/></a:xfrm>\
-             </p:spPr><p:txBody><a:p><a:r><a:t>{text}</a:t></a:r></a:p></p:txBody></p:sp>"
-        )
-    };
-    let drawn = [
-        (500, 200, "65 euros"),
-        (0, 100, "Team"),
-        (500, 100, "Pro"),
-        (0, 200, "40 euros"),
-    ];
-    let shapes = drawn.map(|(x, y, text)| shape(x, y, text)).concat();
-    let text = read("pptx", files::slides(&[("", &shapes, "")])).text;
-    assert!(text.contains("Team\n\n40 euros\n\nPro\n\n65 euros"), "{text}");
-}
-
-#[test]
 fn a_loss_has_its_sign_and_an_east_asian_date_is_a_date() {
     let styles = r##"<numFmts><numFmt numFmtId="164" formatCode="#,##0;[Red]#,##0"/></numFmts>
         <cellXfs><xf/><xf numFmtId="164"/><xf numFmtId="31"/></cellXfs>"##;
-    let file = archive(&[
-        relations("", &[("officeDocument", "xl/workbook.xml")]),
-        relations("xl/workbook.xml", &[("worksheet", "a.xml"), ("styles", "styles.xml")]),
-        part(
-            "xl/workbook.xml",
-            "workbook",
-            r#"<sheets><sheet name="Result" r:id="a.xml"/></sheets>"#,
-        ),
-        part("xl/styles.xml", "styleSheet", styles),
-        part(
-            "xl/a.xml",
-            "worksheet",
-            "<sheetData><row><c s='1'><v>-500</v></c><c s='2'><v>46096</v></c></row></sheetData>",
-        ),
-    ]);
-    let text = read("xlsx", file).text;
+    let sheet = "<sheetData><row><c s='1'><v>-500</v></c><c s='2'><v>46096</v></c></row></sheetData>";
+    let text = read("xlsx", files::one_sheet(sheet, styles, "", &[])).text;
     assert!(text.contains("-500") && text.contains("2026-03-15"), "{text}");
+}
+
+#[test]
+fn a_number_format_may_have_unquoted_words() {
+    for (code, value, shown) in [
+        ("0.0 kg", "12.5", "12.5 kg"),
+        ("0 days", "3", "3 days"),
+        ("#,##0.00 €", "1234.5", "1,234.50 €"),
+        ("0.0E+00", "1200", "1.2E+03"),
+        ("yyyy年m月d日", "46096", "2026-03-15"),
+        ("yyyy-mm-ddThh:mm:ss", "46096.5", "2026-03-15 12:00:00"),
+        ("h:mm AM/PM", "0.5", "12:00"),
+        ("mm:ss.0", "0.5", "12:00"),
+        ("[$-411]ggge年m月d日", "46096", "2026-03-15"),
+    ] {
+        let styles = format!(
+            "<numFmts><numFmt numFmtId='164' formatCode='{code}'/></numFmts><cellXfs><xf numFmtId='164'/></cellXfs>"
+        );
+        let sheet = format!("<sheetData><row><c s='0'><v>{value}</v></c></row></sheetData>");
+        let text = read("xlsx", files::one_sheet(&sheet, &styles, "", &[])).text;
+        assert!(text.starts_with(shown), "{code}: {text}");
+    }
+}
+
+#[test]
+fn a_clause_in_a_headings_style_is_a_paragraph_and_a_picture_is_counted() {
+    let heading =
+        |text: &str| format!("<w:p><w:pPr><w:outlineLvl w:val='0'/></w:pPr><w:r><w:t>{text}</w:t></w:r></w:p>");
+    let clause = "The board meets once a month. ".repeat(8);
+    let picture = "<w:p><w:r><w:drawing><a:inline><a:docPr/><a:pic/></a:inline></w:drawing></w:r></w:p>";
+    let converted = read("docx", files::word(&(heading("Board") + &heading(&clause) + picture)));
+    assert_eq!(converted.text, format!("# Board\n\n{}\n", clause.trim()));
+    assert_eq!(super::left_out(&converted), [("picture", 1)]);
 }
 
 #[test]
@@ -132,13 +133,15 @@ fn lists_of_one_definition_count_together() {
 }
 
 fn deck_with_chart(series: &str) -> Vec<u8> {
+    let axis = "<c:valAx><c:title><a:p><a:r><a:t>of all orders</a:t></a:r></a:p></c:title></c:valAx>";
     let chart = "xmlns:c='http://schemas.openxmlformats.org/drawingml/2006/chart'";
     let frame = format!(
         "<p:cSld><p:spTree><p:graphicFrame><a:graphic><a:graphicData uri='http://schemas.openxmlformats.org/drawingml/2006/chart'>\
          <c:chart {chart} r:id='chart.xml'/></a:graphicData></a:graphic></p:graphicFrame>\
          <p:sp><p:txBody><a:p><a:r><a:t>Sales</a:t></a:r></a:p></p:txBody></p:sp></p:spTree></p:cSld>"
     );
-    let plot = format!("<c:chart><c:plotArea><c:barChart><c:ser>{series}</c:ser></c:barChart></c:plotArea></c:chart>");
+    let plot =
+        format!("<c:chart><c:plotArea><c:barChart><c:ser>{series}</c:ser></c:barChart>{axis}</c:plotArea></c:chart>");
     archive(&[
         relations("", &[("officeDocument", "ppt/presentation.xml")]),
         relations("ppt/presentation.xml", &[("slide", "slide.xml")]),
@@ -163,7 +166,10 @@ fn a_charts_value_keeps_its_category_or_is_left_out() {
     let quarters = point(0, "Q1") + &point(1, "Q2");
     let plain = format!("<c:cat><c:strRef><c:strCache>{quarters}</c:strCache></c:strRef></c:cat>{values}");
     let text = read("pptx", deck_with_chart(&plain)).text;
-    assert!(text.contains("Q2 | 64%"), "{text}");
+    assert!(text.contains("Q2 | 64%") && text.contains("of all orders"), "{text}");
+    let millions = plain.replace("0%", r#""$"0.0,,"M""#).replace("0.64", "1250000");
+    let text = read("pptx", deck_with_chart(&millions)).text;
+    assert!(text.contains("$1.25M"), "{text}");
 
     let days = point(0, "43137") + &point(1, "43138");
     let dated = format!(

@@ -2,7 +2,7 @@
 
 use roxmltree::Node;
 
-use super::number_formats::pattern_of;
+use super::number_formats::{is_date_or_time, with_unit};
 use crate::package::Package;
 use crate::report::{Error, ROWS_MAX};
 use crate::xml::{self, Element as _, Repair, escape, with_content};
@@ -42,18 +42,14 @@ fn points(list: Node<'_, '_>) -> Option<Vec<String>> {
             .parse::<usize>()
             .ok()
             .filter(|place| *place < ROWS_MAX)?;
-        let pattern = pattern_of(
-            Some(point.value("formatCode"))
-                .filter(|own| !own.is_empty())
-                .unwrap_or(code),
-        );
+        let code = Some(point.value("formatCode"))
+            .filter(|own| !own.is_empty())
+            .unwrap_or(code);
         let written = point.find(&["v"]).and_then(|value| value.text()).unwrap_or_default();
         all.resize(all.len().max(place + 1), String::new());
         all[place] = match written.parse::<f64>().ok().filter(|_| list.name().starts_with("num")) {
-            Some(_) if pattern.contains(['y', 'm', 'd', 'h']) => return None,
-            Some(share) if pattern.contains('%') => format!("{}%", (share * 10_000.0).round() / 100.0),
-            // A spreadsheet computes with 15 digits.
-            Some(number) => format!("{number:.14e}").parse().unwrap_or(number).to_string(),
+            Some(_) if is_date_or_time(code) => return None,
+            Some(number) => with_unit(number, code),
             None => written.to_owned(),
         };
     }
@@ -79,12 +75,42 @@ fn is_table(chart: Node<'_, '_>) -> bool {
     true
 }
 
+/// Of a chart or an axis. A title is typed, or taken from a cell.
+fn title_of(owner: Node<'_, '_>) -> String {
+    let mut lines = Vec::new();
+    for node in owner.find(&["title"]).iter().flat_map(Node::descendants) {
+        match node.name() {
+            "p" => lines.push(node.words()),
+            "v" => lines.extend(node.text().map(str::to_owned)),
+            _ => {}
+        }
+    }
+    lines.join(" ").trim().to_owned()
+}
+
+/// anydoc reads only a chart's first title, but the unit is in that of the value axis.
+fn title_with_units(chart: Node<'_, '_>) -> String {
+    let mut titles = vec![title_of(chart)];
+    for axis in chart.descendants().filter(|node| node.name() == "valAx") {
+        // Such an axis shows thousands or millions, and its title would not fit the values.
+        if axis.find(&["dispUnits"]).is_none() {
+            titles.push(title_of(axis));
+        }
+    }
+    titles.retain(|title| !title.is_empty());
+    format!("<c:title {NAMESPACE}>{}</c:title>", escape(&titles.join(" · ")))
+}
+
 struct Chart {
     is_table: bool,
 }
 
 impl Repair for Chart {
     fn replace(&mut self, node: Node<'_, '_>) -> Option<String> {
+        if node.name() == "chart" {
+            let content = title_with_units(node) + &self.content(node);
+            return Some(with_content(node, &content));
+        }
         if node.name() == "ser" && !self.is_table {
             return Some(String::new());
         }

@@ -33,21 +33,116 @@ fn symbols(code: &str) -> Vec<(usize, char)> {
 }
 
 /// The letters and signs that decide what a code shows.
-pub(super) fn pattern_of(code: &str) -> String {
+fn pattern_of(code: &str) -> String {
     String::from_iter(symbols(code).into_iter().map(|(_, one)| one)).replace("general", "")
 }
 
-fn readable(code: &str) -> Option<String> {
+/// Whether it has a place for a digit, apart from the fraction of a second.
+fn is_number(code: &str) -> bool {
+    let pattern = pattern_of(code);
+    let digits = pattern.split_once("s.0").map_or(pattern.as_str(), |(before, _)| before);
+    digits.contains(['0', '#', '?']) || code.to_ascii_lowercase().contains("general")
+}
+
+pub(super) fn is_date_or_time(code: &str) -> bool {
+    !is_number(code) && pattern_of(code).contains(['y', 'm', 'd', 'h', 's'])
+}
+
+/// Programs store a code as it was typed, as in `0.0 kg`. anydoc gives up on a character that it does not know.
+fn with_escaped_text(code: &str) -> String {
+    let lower = code.to_ascii_lowercase();
+    let letters = if is_number(code) { "" } else { "ymdhs" };
+    let mut escaped = String::new();
+    let mut copied = 0;
+    let mut keyword_end = 0;
+    for (at, one) in symbols(code) {
+        for keyword in ["general", "am/pm", "a/p", "e+", "e-"] {
+            if lower[at..].starts_with(keyword) {
+                keyword_end = at + keyword.len();
+            }
+        }
+        if at >= keyword_end && !one.is_ascii_digit() && !"#?.,%@$-+():/; ".contains(one) && !letters.contains(one) {
+            escaped += &code[copied..at];
+            escaped.push('\\');
+            copied = at;
+        }
+    }
+    escaped + &code[copied..]
+}
+
+/// The text that a piece of a code shows as it is.
+fn literal_text(piece: &str) -> String {
+    let mut text = String::new();
+    let mut characters = piece.chars();
+    while let Some(one) = characters.next() {
+        match one {
+            '"' => text.extend(characters.by_ref().take_while(|next| *next != '"')),
+            '[' => {
+                let inside = String::from_iter(characters.by_ref().take_while(|next| *next != ']'));
+                let currency = inside.strip_prefix('$').unwrap_or_default();
+                text.extend(currency.split('-').next());
+            }
+            '\\' => text.extend(characters.next()),
+            '_' | '*' => _ = characters.next(),
+            ',' | '.' => {}
+            other => text.push(other),
+        }
+    }
+    text
+}
+
+/// A chart's number with all its digits, in the scale and between the texts of its code's first section, as `$1.2M`.
+pub(super) fn with_unit(mut number: f64, code: &str) -> String {
+    let mut places = Vec::new();
+    let mut end = code.len();
+    for (at, one) in symbols(code) {
+        match one {
+            ';' => {
+                end = at;
+                break;
+            }
+            '0' | '#' | '?' => places.push(at),
+            _ => {}
+        }
+    }
+    let mut before = "";
+    let mut after = "";
+    // With a condition, another section may apply.
+    if let (Some(first), Some(last)) = (places.first(), places.last())
+        && !has_condition(code)
+    {
+        before = &code[..*first];
+        after = &code[last + 1..end];
+    }
+    for one in pattern_of(after).chars() {
+        match one {
+            ',' => number /= 1000.0,
+            '%' => number = (number * 10_000.0).round() / 100.0,
+            _ => {}
+        }
+    }
+    // A spreadsheet computes with 15 digits.
+    let number = format!("{number:.14e}").parse().unwrap_or(number);
+    format!("{}{number}{}", literal_text(before), literal_text(after))
+}
+
+fn has_condition(code: &str) -> bool {
+    code.contains("[<") || code.contains("[>") || code.contains("[=")
+}
+
+fn readable(code: &str) -> String {
     let pattern = pattern_of(code);
     let has_local_digits = code.to_ascii_lowercase().contains("[dbnum");
-    let has_era = pattern.contains('g') || (pattern.contains('e') && pattern.contains('m'));
-    if has_era || pattern.contains("aaa") || (has_local_digits && pattern.contains(['y', 'd'])) {
-        return Some(format!(
-            "yyyy-mm-dd{}",
-            if pattern.contains('h') { " h:mm" } else { "" }
-        ));
+    let has_era = pattern.contains("ge") || (pattern.contains('e') && pattern.contains('m'));
+    let is_local = has_era || pattern.contains("aaa") || (has_local_digits && pattern.contains(['y', 'd']));
+    if is_local && !is_number(code) {
+        return format!("yyyy-mm-dd{}", if pattern.contains('h') { " h:mm" } else { "" });
     }
+    let code = with_escaped_text(code);
+    with_minus(&code).unwrap_or(code)
+}
 
+fn with_minus(code: &str) -> Option<String> {
     // The second section is for a negative number, and may show that only by its colour.
     let mut ends = symbols(code)
         .into_iter()
@@ -57,13 +152,13 @@ fn readable(code: &str) -> Option<String> {
     let negative = &code[start..ends.next().unwrap_or(code.len())];
     let (colour, number) = negative.strip_prefix('[')?.split_once(']')?;
     let is_colour = colour.starts_with(|one: char| one.is_ascii_alphabetic());
-    let has_condition = code.contains("[<") || code.contains("[>") || code.contains("[=");
     let has_sign = pattern_of(number).contains(['-', '('])
         || ["\\-", "\\(", "\"-", "\"(", "−", "△", "▲"]
             .iter()
             .any(|sign| number.contains(sign));
     let (before, after) = code.split_at(start + colour.len() + "[]".len());
-    (is_colour && !has_condition && !has_sign && number.contains(['0', '#'])).then(|| format!("{before}\\-{after}"))
+    (is_colour && !has_condition(code) && !has_sign && number.contains(['0', '#']))
+        .then(|| format!("{before}\\-{after}"))
 }
 
 /// For the part with a workbook's styles.
@@ -73,7 +168,7 @@ impl Repair for NumberFormats {
     fn replace(&mut self, node: Node<'_, '_>) -> Option<String> {
         let id: u32 = node.value("numFmtId").parse().ok()?;
         if node.name() == "numFmt" {
-            let code = escape(&readable(node.value("formatCode"))?).replace('"', "&quot;");
+            let code = escape(&readable(node.value("formatCode"))).replace('"', "&quot;");
             return Some(format!(r#"<numFmt {NAMESPACE} numFmtId="{id}" formatCode="{code}"/>"#));
         }
         let known = international(id).filter(|_| node.name() == "xf")?;

@@ -1,25 +1,28 @@
 //! Reads a workbook. anydoc leaves out what is hidden and formats the numbers, but knows nothing of fonts.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
 use anydoc::Format;
-use anydoc::model::{Block, CellSlot, Document, Inline, Style};
+use anydoc::model::{Block, CellSlot, Document, Inline, Style, Table, inlines_to_plain_text};
 use roxmltree::Node;
 
 use super::number_formats::NumberFormats;
+use super::sheet_headers;
 use crate::package::Package;
 use crate::report::{Error, ROWS_MAX, Report};
 use crate::styles::{Look, Position};
+use crate::write::Headers;
 use crate::xml::{self, Element as _, Repair, escape, tags, with_content};
 
 const NAMESPACE: &str = r#"xmlns="http://schemas.openxmlformats.org/spreadsheetml/2006/main""#;
 /// It switches striking on or off within a cell, while anydoc has the text. Unicode reserves it for use inside a program.
 const STRIKE: char = '\u{fdd0}';
-/// Two more of that kind. One stands for a line break, and the other starts a bold cell.
+/// Three more of that kind. They stand for a line break, and start a bold cell and a cell of a declared header.
 const BREAK: char = '\u{fdd1}';
 const BOLD: char = '\u{fdd2}';
+const HEADER: char = '\u{fdd3}';
 
-pub(crate) fn read(bytes: &[u8], report: &mut Report) -> Result<Document, Error> {
+pub(crate) fn read(bytes: &[u8], headers: &mut Headers, report: &mut Report) -> Result<Document, Error> {
     let mut package = Package::open(bytes)?;
     let main = package.main_part("xl/workbook.xml")?;
     package.repair(&package.related(&main, "styles")?, &mut NumberFormats)?;
@@ -34,6 +37,8 @@ pub(crate) fn read(bytes: &[u8], report: &mut Report) -> Result<Document, Error>
         unchanged: HashSet::new(),
         has_struck_number: false,
         marks_numbers: false,
+        header_rows: BTreeSet::new(),
+        row: 0,
     };
     let conditional = styles.root_element().find(&["dxfs"]);
     let may_strike =
@@ -44,8 +49,11 @@ pub(crate) fn read(bytes: &[u8], report: &mut Report) -> Result<Document, Error>
         if rows > ROWS_MAX {
             return Err(Error::TooManyRows);
         }
+        cells.header_rows = sheet_headers::declared_rows(&package, &main, name, part, report)?;
+        cells.row = 0;
         package.repair(part, &mut cells)?;
     }
+    cells.header_rows.clear();
     // Only anydoc knows a number's text. A second reading, with a mark in the place of each struck number, tells where those are.
     let mut marked = Document::default();
     if cells.has_struck_number {
@@ -57,6 +65,11 @@ pub(crate) fn read(bytes: &[u8], report: &mut Report) -> Result<Document, Error>
         marked = copy.parse(Format::Excel)?;
     }
     let mut document = package.parse(Format::Excel)?;
+    for block in &document.blocks {
+        if let Block::Table(table) = block {
+            headers.push_back(marked_rows(table));
+        }
+    }
     let marks = texts(&mut marked);
     let all = texts(&mut document);
     let is_aligned = marks.len() == all.len();
@@ -189,6 +202,9 @@ struct Cells<'a, 'input> {
     has_struck_number: bool,
     /// This is the second reading.
     marks_numbers: bool,
+    header_rows: BTreeSet<u32>,
+    /// The number of the row that is being copied, from 1.
+    row: u32,
 }
 
 /// Office writes a control character as `_x000D_`, and anydoc would make a space of a line break.
@@ -205,7 +221,7 @@ fn decoded(written: &str) -> String {
         match escaped.unwrap_or(first) {
             '\r' | '\n' => text.push(BREAK),
             '\t' => text.push(' '),
-            STRIKE | BREAK | BOLD | '\u{fffe}' | '\u{ffff}' => {}
+            STRIKE | BREAK | BOLD | HEADER | '\u{fffe}' | '\u{ffff}' => {}
             other => text.extend(Some(other).filter(|other| !other.is_control())),
         }
     }
@@ -241,6 +257,9 @@ fn new_cell(cell: Node<'_, '_>, text: &str) -> String {
 
 impl Repair for Cells<'_, '_> {
     fn replace(&mut self, node: Node<'_, '_>) -> Option<String> {
+        if node.name() == "row" {
+            self.row = node.value("r").parse().unwrap_or(self.row.saturating_add(1));
+        }
         // anydoc takes a row or a column without a size for a visible one.
         if matches!(node.name(), "row" | "col") && is_hidden(node) && node.value("hidden").is_empty() {
             let (start, end) = tags(node);
@@ -252,9 +271,12 @@ impl Repair for Cells<'_, '_> {
         }
         let plain = (Look::default(), false);
         let (look, is_bold) = self.looks.get(node.value("s").parse().unwrap_or(0)).unwrap_or(&plain);
-        let with_weight = |text: String| {
-            if *is_bold && !text.trim().is_empty() {
-                return format!("{BOLD}{text}");
+        let is_header = self.header_rows.contains(&self.row);
+        let with_marks = |mut text: String| {
+            for (mark, applies) in [(BOLD, *is_bold), (HEADER, is_header)] {
+                if applies && !text.trim().is_empty() {
+                    text.insert(0, mark);
+                }
             }
             text
         };
@@ -271,24 +293,40 @@ impl Repair for Cells<'_, '_> {
                     node,
                     &format!(
                         "<v {NAMESPACE}>{}</v>",
-                        escape(&with_weight(decoded(&look.shown(value?))))
+                        escape(&with_marks(decoded(&look.shown(value?))))
                     ),
                 ));
             }
             _ => return None,
         };
-        let shared = value.filter(|_| node.value("t") == "s");
+        let shared = value.filter(|_| node.value("t") == "s" && !is_header);
         let key = shared.map(|number| (node.value("s").to_owned(), number.to_owned()));
         if key.as_ref().is_some_and(|key| self.unchanged.contains(key)) {
             return None;
         }
-        let text = with_weight(shown(string, look));
+        let text = with_marks(shown(string, look));
         if text != string.words() {
             return Some(new_cell(node, &text));
         }
         self.unchanged.extend(key);
         None
     }
+}
+
+/// The rows with the mark of a header. A number format may have put its own text before the mark.
+fn marked_rows(table: &Table) -> BTreeSet<usize> {
+    let mut rows = BTreeSet::new();
+    for (number, row) in table.grid.iter().enumerate() {
+        for slot in row {
+            if let CellSlot::Origin(cell) = slot
+                && let Some(Block::Paragraph(inlines)) = cell.blocks.first()
+                && inlines_to_plain_text(inlines).contains(HEADER)
+            {
+                rows.insert(number);
+            }
+        }
+    }
+    rows
 }
 
 /// The text of each cell that has any, in order.
@@ -314,10 +352,10 @@ fn with_styles(inlines: Vec<Inline>, is_struck: bool) -> Vec<Inline> {
             styled.push(inline);
             continue;
         };
-        for (at, piece) in text.trim_start_matches(BOLD).split(STRIKE).enumerate() {
+        for (at, piece) in text.replace([BOLD, HEADER], "").split(STRIKE).enumerate() {
             let style = Style {
                 strike: is_struck || at % 2 == 1,
-                bold: text.starts_with(BOLD),
+                bold: text.contains(BOLD),
                 ..Style::PLAIN
             };
             for (number, line) in piece.split(BREAK).enumerate() {

@@ -222,6 +222,11 @@ impl Repair for Word<'_> {
                 self.report.warn(HAS_DRAWING);
                 None
             }
+            // anydoc would pass over a picture without a description.
+            "docPr" if node.value("descr").trim().is_empty() && node.parent()?.has_descendant("pic") => {
+                self.report.leave_out("picture", 1);
+                None
+            }
             "OLEObject" => {
                 self.report.warn(HAS_UNREAD_DATA);
                 None

@@ -1,6 +1,9 @@
-//! Finds the tables in a grid, and the header of each. The header is all rows down to the fullest of the first few, joined by column.
+//! Finds the tables in a grid, and the header of each: the rows that the file declares, or else all rows down to the fullest of the
+//! first few. A header's rows are joined by column.
 
-use super::table::{Row, Slot, filled};
+use std::collections::BTreeSet;
+
+use super::table::{REPEATED_BYTES_MAX, Row, Slot, filled};
 
 /// The rows that a header can have.
 const HEADER_ROWS_MAX: usize = 4;
@@ -45,11 +48,19 @@ fn repeats_cell(header: &Row, row: &Row) -> bool {
     header.iter().zip(row).any(is_same)
 }
 
+/// A group's row leaves some of its table's columns empty, and is often as bold as a header.
+fn may_start_table(row: &Row, widest: usize) -> bool {
+    let mut from_first = row.iter().skip_while(|slot| slot.text.is_empty());
+    let has_gap = from_first.any(|slot| slot.text.is_empty()) && from_first.any(|slot| !slot.text.is_empty());
+    !has_gap || fullness(row) >= widest
+}
+
 /// Whether the rows after an empty one start with a header like the table's own, or with the first real one after a preamble.
 fn has_own_header(header: &Row, widest: usize, group: &[Row]) -> bool {
     // A remark may stand above a bold header.
     let mut leading = group.windows(2).take(HEADER_ROWS_MAX);
-    if leading.any(|pair| is_bold(&pair[0]) && !has_amount(&pair[0]) && !is_bold(&pair[1]) && is_wide(&pair[1])) {
+    let is_header = |row: &Row| is_bold(row) && !has_amount(row) && may_start_table(row, widest);
+    if leading.any(|pair| is_header(&pair[0]) && !is_bold(&pair[1]) && is_wide(&pair[1])) {
         return true;
     }
     let mut wide = group.iter().filter(|row| is_wide(row));
@@ -57,6 +68,9 @@ fn has_own_header(header: &Row, widest: usize, group: &[Row]) -> bool {
     let (Some(first), Some(second)) = (wide.next(), wide.next()) else {
         return false;
     };
+    if !may_start_table(first, widest) {
+        return false;
+    }
     if fullness(first) > widest && (is_bold(first) || !has_amount(first)) {
         return true;
     }
@@ -66,8 +80,68 @@ fn has_own_header(header: &Row, widest: usize, group: &[Row]) -> bool {
     !has_amount(first) && (repeats_cell(header, first) || has_amount(second) || wide.any(has_amount))
 }
 
+/// One table of a grid, without empty rows.
+pub(super) struct Part {
+    pub(super) rows: Vec<Row>,
+    /// How many of its first rows the file declares as its header.
+    pub(super) declared: Option<usize>,
+}
+
+/// The rows among the declared ones that are a header: the first, and their count.
+fn declared_headers(rows: &[Row], declared: &BTreeSet<usize>) -> Vec<(usize, usize)> {
+    let is_declared = |row: &Row| is_wide(row) && row.iter().any(|slot| declared.contains(&slot.origin.0));
+    let mut headers: Vec<(usize, usize)> = Vec::new();
+    let mut end = 0;
+    for run in rows.chunk_by(|above, row| is_declared(above) == is_declared(row)) {
+        let start = end;
+        end += run.len();
+        if !is_declared(&run[0]) {
+            continue;
+        }
+        // Frozen rows often begin with a preamble, which has no rows of its own.
+        headers.pop_if(|(first, count)| !rows[*first + *count..start].iter().any(is_wide));
+        let has_remark = |row: &Row| row.iter().any(|slot| slot.text.len() > REPEATED_BYTES_MAX);
+        let remarks = run[..run.len() - 1]
+            .iter()
+            .rposition(has_remark)
+            .map_or(0, |last| last + 1);
+        let mut header = &run[remarks..];
+        // People also freeze a row of totals.
+        while let [.., above, last] = header
+            && has_amount(last)
+            && filled(above).len() >= filled(last).len()
+        {
+            header = &header[..header.len() - 1];
+        }
+        if header.len() <= HEADER_ROWS_MAX {
+            headers.push((start + remarks, header.len()));
+        }
+    }
+    headers
+}
+
+/// Each declared header starts a table. Only the rows above the first are left to a guess.
+pub(super) fn separate(mut rows: &[Row], declared: &BTreeSet<usize>) -> Vec<Part> {
+    let mut parts = Vec::new();
+    for (start, count) in declared_headers(rows, declared).into_iter().rev() {
+        let (above, own) = rows.split_at(start);
+        let mut own = own.to_vec();
+        own.retain(|row| !filled(row).is_empty());
+        parts.push(Part {
+            rows: own,
+            declared: Some(count),
+        });
+        rows = above;
+    }
+    for rows in guess_tables(rows).into_iter().rev() {
+        parts.push(Part { rows, declared: None });
+    }
+    parts.reverse();
+    parts
+}
+
 /// A sheet may have several tables with empty rows between them, and a long form repeats its bold header with another title.
-pub(super) fn separate(rows: &[Row]) -> Vec<Vec<Row>> {
+fn guess_tables(rows: &[Row]) -> Vec<Vec<Row>> {
     let mut tables = Vec::new();
     let mut table: Vec<Row> = Vec::new();
     let mut header: Option<&Row> = None;
@@ -76,7 +150,7 @@ pub(super) fn separate(rows: &[Row]) -> Vec<Vec<Row>> {
         for (position, row) in group.iter().enumerate() {
             let starts_table = header.is_some_and(|header| {
                 let is_repeated = is_bold(row) && is_bold(header) && repeats_cell(header, row);
-                (is_repeated && table.last().is_some_and(|last| !is_bold(last)))
+                (is_repeated && may_start_table(row, widest) && table.last().is_some_and(|last| !is_bold(last)))
                     || (position == 0 && has_own_header(header, widest, group))
             });
             if starts_table {
@@ -118,6 +192,16 @@ pub(super) fn has_tables_side_by_side(rows: &[Row]) -> bool {
     blocks.iter().filter(is_table).count() > 1
 }
 
+/// Whether a table goes on after an empty row with what could be a table of its own.
+pub(super) fn has_several_blocks(rows: &[Row]) -> bool {
+    let number = |row: &Row| row.iter().map(|slot| slot.origin.0).max().unwrap_or(0);
+    let blocks = rows.chunk_by(|above, row| number(row) <= number(above) + 1);
+    blocks
+        .filter(|block| block.iter().filter(|row| is_wide(row)).count() > 1)
+        .count()
+        > 1
+}
+
 /// The rows above the header, each of which has one text.
 pub(super) fn count_titles(rows: &[Row]) -> usize {
     let count = rows.iter().take_while(|row| filled(row).len() == 1).count();
@@ -129,8 +213,23 @@ pub(super) fn count_titles(rows: &[Row]) -> usize {
     count
 }
 
-/// Makes one row of the header's rows.
-pub(super) fn join_header(rows: &mut Vec<Row>) {
+/// Whether each row has a name and its value: the names are bold, or the first row has an amount already. A first row that alone is bold throughout is a header all the same.
+fn is_form(rows: &[Row]) -> bool {
+    let has_header = is_bold(&rows[0]) && !rows[1..].iter().any(is_bold);
+    let starts_with_value = rows[0].last().is_some_and(|slot| is_amount(&slot.text));
+    rows[0].len() == 2 && !has_header && (starts_with_value || rows.iter().all(|row| row[0].is_bold))
+}
+
+/// Whether a row without a name has several texts under one merged cell, as "Least" and "Most" under "Days".
+fn divides_merged_cell(above: &Row, row: &Row) -> bool {
+    let has_name = !row[0].text.is_empty() && row[0].origin != above[0].origin;
+    let divides = |(upper, lower): (&[Slot], &[Slot])| {
+        !upper[0].text.is_empty() && upper[0].origin == upper[1].origin && filled(lower).len() == 2
+    };
+    !has_name && above.windows(2).zip(row.windows(2)).any(divides)
+}
+
+fn guess_header_rows(rows: &[Row]) -> usize {
     // A form on a slide may be bold throughout, and its weight then says nothing about a header.
     let has_plain_row = rows.iter().any(|row| is_wide(row) && !is_bold(row));
     let is_bold = |row: &Row| has_plain_row && is_bold(row);
@@ -148,7 +247,20 @@ pub(super) fn join_header(rows: &mut Vec<Row>) {
             fullest = position;
         }
     }
-    for _ in 0..fullest {
+    fullest + 1
+}
+
+/// Makes one row of the header's rows. A form gets an empty one, because Markdown has no table without.
+pub(super) fn join_header(rows: &mut Vec<Row>, declared: Option<usize>) {
+    if declared.is_none() && is_form(rows) {
+        rows.insert(0, vec![Slot::default(); 2]);
+        return;
+    }
+    let mut count = declared.unwrap_or_else(|| guess_header_rows(rows)).min(rows.len());
+    while count < HEADER_ROWS_MAX.min(rows.len() - 1) && divides_merged_cell(&rows[count - 1], &rows[count]) {
+        count += 1;
+    }
+    for _ in 1..count {
         let upper = rows.remove(0);
         for (above, slot) in upper.into_iter().zip(&mut rows[0]) {
             if slot.text.is_empty() || above.origin == slot.origin {

@@ -25,6 +25,9 @@ impl Writer<'_> {
             match place {
                 _ if line.is_empty() => {}
                 Place::Paragraph if opens_block(&line) => lines.push(format!("\\{line}")),
+                // As a list's markers, the sign of "- 5 degrees" and the year of "2027. A change" would be lost.
+                Place::Paragraph if line.starts_with("- ") || line.starts_with("+ ") => lines.push(format!("\\{line}")),
+                Place::Paragraph if starts_with_year(&line) => lines.push(line.replacen(". ", "\\. ", 1)),
                 _ => lines.push(line),
             }
         }
@@ -147,6 +150,11 @@ fn styled(text: &str, style: Style, place: Place) -> String {
         }
     }
     around(text, &inner)
+}
+
+fn starts_with_year(line: &str) -> bool {
+    line.split_once(". ")
+        .is_some_and(|(number, _)| number.len() >= 4 && number.parse::<u32>().is_ok())
 }
 
 pub(super) fn code(text: &str) -> String {

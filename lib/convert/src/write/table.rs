@@ -3,11 +3,15 @@
 use anydoc::model::{Block, Cell, CellSlot, Inline, Table, TableKind};
 
 use super::Writer;
-use super::header::{count_titles, has_tables_side_by_side, join_header, separate};
+use super::header::{count_titles, has_several_blocks, has_tables_side_by_side, join_header, separate};
+use crate::repair::HAS_TABLES_SIDE_BY_SIDE;
 use crate::report::Error;
 
+const HAS_UNCERTAIN_HEADER: &str = "has blocks of rows that are stored under one guessed header, so a value may be under the wrong name; \
+    freeze the header's row, or define each table";
+
 /// A longer cell is a remark across its row, and is written only in its first column.
-const REPEATED_BYTES_MAX: usize = 200;
+pub(super) const REPEATED_BYTES_MAX: usize = 200;
 
 /// A place in the grid.
 #[derive(Clone, Default)]
@@ -61,6 +65,7 @@ fn is_layout(table: &Table) -> bool {
 impl Writer<'_> {
     pub(super) fn table(&mut self, table: &Table) -> Result<Vec<String>, Error> {
         let mut paragraphs = Vec::new();
+        let declared = self.headers.pop_front().unwrap_or_default();
         if is_layout(table) {
             for cell in cells(table) {
                 paragraphs.extend(self.blocks(&cell.blocks)?);
@@ -76,14 +81,19 @@ impl Writer<'_> {
                     .zip(above)
                     .all(|(own, upper)| own.text.is_empty() || own.origin == upper.origin)
         });
-        self.has_tables_side_by_side |= has_tables_side_by_side(&all);
-        for rows in separate(&all) {
-            let mut rows = without_idle_columns(&rows);
+        if has_tables_side_by_side(&all) {
+            self.doubt(HAS_TABLES_SIDE_BY_SIDE);
+        }
+        for part in separate(&all, &declared) {
+            if part.declared.is_none() && has_several_blocks(&part.rows) {
+                self.doubt(HAS_UNCERTAIN_HEADER);
+            }
+            let mut rows = without_idle_columns(&part.rows);
             let titles = count_titles(&rows);
             for title in rows.drain(..titles) {
                 paragraphs.extend(filled(&title).first().map(|slot| as_paragraph(&slot.text)));
             }
-            paragraphs.extend(lines(without_idle_columns(&rows)));
+            paragraphs.extend(lines(without_idle_columns(&rows), part.declared));
         }
         // A title may span several rows.
         paragraphs.dedup();
@@ -160,9 +170,9 @@ fn as_paragraph(cell: &str) -> String {
     format!("{}{cell}", if is_markup { "\\" } else { "" })
 }
 
-fn lines(mut rows: Vec<Row>) -> Option<String> {
+fn lines(mut rows: Vec<Row>, declared: Option<usize>) -> Option<String> {
     let width = rows.first()?.len();
-    join_header(&mut rows);
+    join_header(&mut rows, declared);
     let mut lines = Vec::new();
     for row in &rows {
         let is_one_cell = row.iter().all(|slot| slot.origin == row[0].origin);
