@@ -60,6 +60,7 @@ Section: database
 Priority: optional
 Installed-Size: $(du -sk "$root" | cut -f 1)
 Depends: libc6 (>= ${glibc#GLIBC_}), libstdc++6 (>= $(g++ -dumpversion)), libgcc-s1, adduser, ca-certificates
+Suggests: poppler-utils, rclone
 Description: Shared long-term memory for AI agents
  A replicated memory store with MCP and REST interfaces.
 END

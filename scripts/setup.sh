@@ -60,6 +60,7 @@ if [ "${1:-}" = --deploy ]; then
     need openssl openssl
     need pebble pebble
     need glewlwyd glewlwyd
+    need rclone rclone
     need systemd-analyze systemd
 fi
 if [ "${1:-}" = --only ]; then

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# usage: [WAGGLE_BIN=path] [DEPLOY_STEPS="files guide live pages packages standalone acme provider git manual"] scripts/test-deploy.sh
+# usage: [WAGGLE_BIN=path] [DEPLOY_STEPS="files guide live pages packages standalone acme provider drive git manual"] scripts/test-deploy.sh
 # The slow tests of deploy/ and of the packages. Needs Debian or Ubuntu, and micromamba unless helm is installed.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -23,7 +23,7 @@ if [ -z "${WAGGLE_BIN:-}" ]; then
 fi
 export WAGGLE_BIN PYTHONDONTWRITEBYTECODE=1
 
-for name in ${DEPLOY_STEPS:-files guide live pages packages standalone acme provider git manual}; do
+for name in ${DEPLOY_STEPS:-files guide live pages packages standalone acme provider drive git manual}; do
     if [ "$name" = manual ]; then
         step "the manual's slow procedures" 1800 python3 tests/manual/run.py managing-nodes repair failures || true
         continue

@@ -41,6 +41,7 @@ class Files(Case):
             "cluster.seedSecret=mine,cluster.create=false,node.storageClass=fast,node.ids={1,4,3,5,6}",
             "backup.to=s3://b/p,backup.recipients={age1x},backup.envSecret=s3,restore.from=s3://b/p,restore.identitySecret=k",
             "curator.enabled=true,curator.envSecret=keys,serviceAccount=mine,node.zoneLabel=topology.kubernetes.io/zone",
+            "drives.wiki.folder=drive:Wiki,drives.wiki.project=handbook,drives.wiki.envSecret=drive",
             "gateway.extraVolumes[0].name=tls,gateway.extraVolumes[0].secret.secretName=tls,gateway.podAnnotations.a=b",
             "gateway.extraVolumeMounts[0].name=tls,gateway.extraVolumeMounts[0].mountPath=/tls",
         ]
@@ -51,7 +52,7 @@ class Files(Case):
             run("kubernetes-validate", "--strict", self.dir / "chart.yaml")
         kinds = {one["kind"]: one for one in objects}
         self.assertNotIn("Secret", kinds)
-        self.assertIn("--recipient=age1x", str(kinds["CronJob"]))
+        self.assertIn("--recipient=age1x", str([one for one in objects if one["kind"] == "CronJob"]))
         self.assertEqual(kinds["StatefulSet"]["spec"]["replicas"], 5)
         self.assertEqual(kinds["PrometheusRule"]["spec"], yaml.safe_load(RULES.read_text()))
         boards = next(one for one in objects if "grafana_dashboard" in one["metadata"]["labels"])
@@ -115,7 +116,7 @@ class Files(Case):
         self.assertEqual([container["volumeMounts"][-1]["name"], pod["volumes"][-1]["name"]], ["identity"] * 2)
 
     def test_systemd_units(self) -> None:
-        for role in ("node", "gateway", "curator", "backup", "drill", "standalone", "cert-renew"):
+        for role in ("node", "gateway", "curator", "backup", "drill", "standalone", "cert-renew", "drive@"):
             text = (DEPLOY / f"systemd/waggle-{role}.service").read_text()
             unit = self.dir / f"waggle-{role}.service"
             unit.write_text(text.replace("ExecStart=waggle", f"ExecStart={WAGGLE}"))

@@ -6,6 +6,7 @@ mod erasure;
 mod folders;
 mod held;
 mod in_ci;
+mod originals;
 mod ranking;
 mod reading;
 

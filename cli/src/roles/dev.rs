@@ -257,6 +257,7 @@ async fn serve(args: Args, settings: settings::Settings) -> Result<()> {
         clock,
         metrics: Some(metrics),
         spool_dir: claimed.dir.root().join("uploads"),
+        converter: waggle_client::converter::convert,
         drain_time: DRAIN_TIME_MAX,
         // There is no other gateway to go to.
         leave_time: Duration::ZERO,

@@ -114,6 +114,7 @@ async fn serve(
         metrics: Some(metrics),
         // Gateways of one machine listen at different ports.
         spool_dir: std::env::temp_dir().join(format!("waggle-uploads-{}", config.listen().port())),
+        converter: waggle_client::converter::convert,
         drain_time: DRAIN_TIME_MAX,
         leave_time: config.leave_time(),
         conformance: false,

@@ -239,6 +239,7 @@ async fn serve(
         clock: Arc::clone(&clock),
         metrics: Some(metrics),
         spool_dir: dir.root().join("uploads"),
+        converter: waggle_client::converter::convert,
         drain_time: DRAIN_TIME_MAX,
         // There is no other gateway to go to.
         leave_time: Duration::ZERO,

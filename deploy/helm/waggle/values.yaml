@@ -94,6 +94,10 @@ curator:
   resources:
     requests: { cpu: 50m, memory: 64Mi }
 
+# Folders that rclone fetches for an import, by the name of their source (docs/guide/drives.md). Each needs `folder`, `project` and
+# `envSecret`, and may have `args`, `schedule`, `rcloneImage` and `resources`.
+drives: {}
+
 metrics:
   # An existing Secret whose key "token" is the bearer token for /metrics. Default: no token.
   tokenSecret: ""

@@ -2,14 +2,14 @@
 
 use waggle_domain::cluster::meta::KeyScopes;
 use waggle_formats::vault::FILE_BYTES_MAX;
-use waggle_formats::vault::documents::SOURCE_NAME_BYTES_MAX;
+use waggle_formats::vault::documents::{SOURCE_NAME_BYTES_MAX, original_url, web_address};
 
 use super::prelude::*;
 use crate::arguments::times;
 use crate::transfer::documents::{self, conflict_of};
 use crate::transfer::vault_report::VaultConflict;
 
-const PATH_BYTES_MAX: usize = 1_024;
+pub(super) const PATH_BYTES_MAX: usize = 1_024;
 const READER_BYTES_MAX: usize = 128;
 const FILES_MAX: usize = 200;
 const KEYS_MAX: usize = 10_000;
@@ -61,6 +61,8 @@ pub(super) struct ImportPages {
     /// Sections that a dry run has reported as `departed`. Their pages leave them alone, and a page that has their text takes them
     #[schemars(extend("default" = []))]
     moved: List<MovedSection, KEYS_MAX>,
+    /// With `source`: where the originals are, each at its path. The source keeps it until another or an empty one is given
+    base_url: Option<OptionalText<PATH_BYTES_MAX>>,
     /// When the files were last changed. Without a source, sections that were imported since then are not ended
     modified_at: Option<Time>,
     /// The `batch` of this import's last response
@@ -148,6 +150,8 @@ output! {
     pub(super) struct PageSections {
         /// In the page's order.
         sections: Vec<PageSection>,
+        /// Where the page's original is.
+        original_url?: String,
     }
 
     pub(super) struct PageSection {
@@ -330,7 +334,9 @@ impl Operation for ListSections {
             page: Some(key_of("page", &self.page)?),
             ..Default::default()
         };
-        let sections = cx.send(request).await?.sections.into_iter().map(|memory| PageSection {
+        let stored = cx.send(request).await?.sections;
+        let original = stored.iter().find_map(|memory| original_url(&attributes(memory)));
+        let sections = stored.into_iter().map(|memory| PageSection {
             id: id(&memory.id),
             label: memory.label,
             content: memory.content,
@@ -338,6 +344,7 @@ impl Operation for ListSections {
         });
         Ok(Reply::from(PageSections {
             sections: sections.collect(),
+            original_url: original.unwrap_or_default(),
         }))
     }
 }
@@ -353,7 +360,12 @@ impl Operation for ImportPages {
         if !self.source.source.0.trim().is_empty() {
             cx.caller.require(KeyScopes::GRAPH_READ)?;
         }
+        let mut base_url = self.base_url.map(|given| given.0);
+        if let Some(url) = base_url.as_mut().filter(|url| !url.is_empty()) {
+            *url = web_address(url).map_err(|why| Fault::validation("base_url", format!("field 'base_url' {why}")))?;
+        }
         let mut head = wire::ImportPagesRequest {
+            base_url,
             is_whole_folder: !self.is_single_file && !self.source.folder.0.is_empty(),
             ends_folder: self.ends_folder,
             skips_takeover: self.skip_takeover,

@@ -159,6 +159,13 @@ pub fn read_message(index: usize, value: &Value, now: Millis, ignored: &mut Igno
     let Some(fields) = value.as_object() else {
         return wrong("", "must be an object with role and content".to_owned());
     };
+    // Passing over it would give an end user's words to the team.
+    if fields.contains_key(end_user::FIELD) {
+        return wrong(
+            end_user::FIELD,
+            "belongs beside 'project', and not on a message".to_owned(),
+        );
+    }
     // Earlier releases ignored these two, so a value that cannot be used is reported and is no error.
     let speaker = speaker_of(value);
     let created_at = value["created_at"]

@@ -30,7 +30,9 @@ mod targets;
 mod write;
 mod yaml;
 
-pub use archive::{ArchiveError, ArchiveLimits, Packer, belongs, is_zip_of_notes, read_json, read_zip, write_zip};
+pub use archive::{
+    ArchiveError, ArchiveLimits, Packer, belongs, is_zip_of_notes, read_json, read_zip, unpack_documents, write_zip,
+};
 pub(crate) use document::original_path;
 pub use document::{SECTION_BYTES_MAX, document_path};
 pub use freeform::NoteOptions;

@@ -118,6 +118,8 @@ pub struct StoredPage {
     /// Empty if all its sections are gone. It may still be renamed.
     pub path: String,
     pub status: String,
+    /// Its source's, when the page was last imported.
+    pub base_url: String,
     pub date: Option<Millis>,
     pub sections: Vec<MemoryId>,
 }
@@ -172,6 +174,7 @@ impl Inventory {
             if let Some(first) = page.sections.first().and_then(|id| rows.memory(*id)) {
                 let attributes = &first.attributes;
                 attributes.document().unwrap_or_default().clone_into(&mut page.path);
+                attributes.base_url().unwrap_or_default().clone_into(&mut page.base_url);
                 attributes
                     .page_status()
                     .unwrap_or_default()

@@ -318,7 +318,10 @@ impl<'w, 'a> Writer<'w, 'a> {
     }
 
     fn attributes(&self, place: &SectionLocation) -> Vec<String> {
+        let [url, base_url] =
+            [&self.page.url, &self.page.base_url].map(|url| if self.import.is_marked(url) { "" } else { url });
         let attributes = MemoryAttributes::default()
+            .with_urls(url, base_url)
             .of_document(&self.page.path)
             .in_source(&self.import.source.name)
             .with_page_status(&self.page.status)

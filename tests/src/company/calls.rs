@@ -125,6 +125,7 @@ pub(super) const CALLS: &[(&str, &str, &str, Effect, InHistories)] = &[
     ("POST /api/recalled", "", r#"{"project": "$PROJECT", "handles": ["$HANDLE"]}"#, Reads, NO_TEXT),
     ("POST /api/search", "", r#"{"project": "$PROJECT", "query": "salary band"}"#, Shows, OTHER_FORM),
     ("GET /api/sources", "?project=$PROJECT", "{}", Shows, NO_TEXT),
+    ("POST /api/sources/convert", "?project=$PROJECT&source=wiki&path=a.csv", "{}", Reads, NO_TEXT),
     ("POST /api/sources/import", "", r#"{"project": "$PROJECT", "source": "wiki", "files": [{"path": "pay.md", "text": "Bands rise."}]}"#, Changes, Step("add_page")),
     ("GET /api/sources/pages", "?project=$PROJECT&source=wiki", "{}", Shows, Step("import_again")),
     ("GET /api/sources/sections", "?project=$PROJECT&source=wiki&page=$PAGE", "{}", Shows, OTHER_FORM),

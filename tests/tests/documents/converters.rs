@@ -3,6 +3,9 @@
 use std::io::{Cursor, Write as _};
 
 use anyhow::{Result, ensure};
+use serde_json::{Value, json};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use waggle_tests::company::Caller;
 
 use super::{IMPORT, Office, attempt};
 
@@ -159,9 +162,16 @@ async fn a_folders_new_kinds_are_read_only_on_request() -> Result<()> {
         "a.md\nLunch is at noon.",
         "pay.csv\n| Role | Pay |\n|---|---|\n| Köchin | 90 |",
     ];
-    let (_, report, _) = run("--include csv,vtt wiki").await?;
+    let (code, report, _) = run("--include csv wiki").await?;
+    let reason = report["skipped"].to_string();
+    assert!(
+        code != 0 && reason.contains("line 2") && reason.contains("--encoding"),
+        "{report}"
+    );
+    let (_, report, _) = run("--include csv,vtt --encoding latin1 wiki").await?;
     assert!(report["warnings"].to_string().contains("windows-1252"), "{report}");
     assert_eq!(office.texts().await?, expected);
+    // The stored page stays while its file is refused.
     run("wiki").await?;
     assert_eq!(office.texts().await?, expected);
     Ok(())
@@ -169,8 +179,7 @@ async fn a_folders_new_kinds_are_read_only_on_request() -> Result<()> {
 
 /// Each of its cells repeats one long text, which only the parser multiplies.
 #[cfg(target_os = "linux")]
-#[tokio::test(flavor = "multi_thread")]
-async fn a_swollen_file_is_refused_under_the_memory_limit() -> Result<()> {
+fn swollen_workbook() -> Result<Vec<u8>> {
     let space = "xmlns='http://schemas.openxmlformats.org/spreadsheetml/2006/main'";
     let kinds = "http://schemas.openxmlformats.org/officeDocument/2006/relationships";
     let row = format!("<row>{}</row>", "<c t='s'><v>0</v></c>".repeat(100));
@@ -202,14 +211,79 @@ async fn a_swollen_file_is_refused_under_the_memory_limit() -> Result<()> {
         archive.start_file(format!("xl/{name}"), zip::write::SimpleFileOptions::default())?;
         archive.write_all(xml.as_bytes())?;
     }
+    Ok(archive.finish()?.into_inner())
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test(flavor = "multi_thread")]
+async fn a_swollen_file_is_refused_under_the_memory_limit() -> Result<()> {
     let office = Office::start().await?;
+    let (status, reply) = upload(&office.cara, "handbook&path=a.xlsx", swollen_workbook()?).await?;
+    assert!(status == 400 && reply.to_string().contains("MiB of memory"), "{reply}");
     office.write("wiki/a.md", "Lunch is at noon.")?;
-    office.write("wiki/swollen.xlsx", archive.finish()?.into_inner())?;
+    office.write("wiki/swollen.xlsx", swollen_workbook()?)?;
     let (code, report, _) = attempt(office.waggle(&office.cara, &format!("{IMPORT} --include xlsx wiki"))?).await?;
     assert!(
         code != 0 && report["skipped"].to_string().contains("MiB of memory"),
         "{report}"
     );
     assert_eq!(office.texts().await?, ["a.md\nLunch is at noon."]);
+    Ok(())
+}
+
+const CONVERT: &str = "/api/sources/convert?source=wiki&project=";
+
+async fn upload(caller: &Caller, query: &str, bytes: impl Into<Vec<u8>>) -> Result<(u16, Value)> {
+    let request = waggle_tests::http_builder()
+        .build()?
+        .post(format!("{}{CONVERT}{query}", caller.urls[0]));
+    let response = request.bearer_auth(&caller.key).body(bytes.into()).send().await?;
+    Ok((
+        response.status().as_u16(),
+        serde_json::from_slice(&response.bytes().await?)?,
+    ))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_gateway_converts_for_those_who_may_write() -> Result<()> {
+    let office = Office::start().await?;
+    let file = &b"Role;Pay\nK\xf6chin;90\n"[..];
+    let (status, reply) = upload(&office.cara, "handbook&path=pay.csv", file).await?;
+    assert_eq!((status, &reply["field"]), (400, &json!("encoding")), "{reply}");
+    let (_, reply) = upload(&office.cara, "handbook&path=pay.csv&encoding=windows-1252", file).await?;
+    assert_eq!(reply["text"], "| Role | Pay |\n|---|---|\n| Köchin | 90 |\n");
+    assert!(
+        reply["reader"].is_string() && office.texts().await?.is_empty(),
+        "{reply}"
+    );
+    for path in ["a.docx", "a.pdf", "a.exe"] {
+        let (status, reply) = upload(&office.cara, &format!("handbook&path={path}"), "no archive").await?;
+        assert_eq!((status, &reply["field"]), (400, &json!("path")), "{reply}");
+    }
+
+    office
+        .ben
+        .set_members(json!({"name": "board", "add": [office.ben.id]}))
+        .await?;
+    let read_only = json!({"name": "rules", "everybody_reads": true, "add": [office.ben.id]});
+    office.ben.set_members(read_only).await?;
+    for project in ["board", "rules"] {
+        let query = format!("{project}&path=a.csv");
+        assert_eq!(upload(&office.cara, &query, "a,b").await?.0, 403, "{project}");
+        assert_eq!(upload(&office.ben, &query, "a,b").await?.0, 200, "{project}");
+    }
+
+    // The refusal comes before any byte of the file.
+    let address = office.cara.urls[0].trim_start_matches("http://");
+    let mut socket = tokio::net::TcpStream::connect(address).await?;
+    let head = format!(
+        "POST {CONVERT}handbook&path=a.docx HTTP/1.1\r\nHost: {address}\r\nX-API-Key: {}\r\nContent-Length: {}\r\n\r\n",
+        office.cara.key,
+        101 << 20
+    );
+    socket.write_all(head.as_bytes()).await?;
+    let mut start = [0; 12];
+    socket.read_exact(&mut start).await?;
+    assert_eq!(&start, b"HTTP/1.1 413");
     Ok(())
 }

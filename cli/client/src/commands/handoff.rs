@@ -116,6 +116,7 @@ pub(super) fn import(
         episodes: false,
         tool_boundary_splits_blocks: false,
         progress,
+        user: None,
     };
     if sender.takes_episodes(&mut input).map_err(Failed::into_failure)? {
         sender.episodes = true;
@@ -183,6 +184,7 @@ fn ingest(args: &Args) -> Result<Value, Failed> {
         episodes: false,
         tool_boundary_splits_blocks: args.tool_boundary_splits_blocks,
         progress: &progress,
+        user: None,
     };
     sender.send(&mut input, &mut report)?;
     if args.dry_run {

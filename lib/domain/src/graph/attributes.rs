@@ -95,6 +95,8 @@ pub(crate) enum Attribute {
     /// What else extraction noted about the sentence, such as `hedged` or `choice:redis`.
     Reading(String),
     Audience(String),
+    /// Where the originals of its source's pages are, each at its path.
+    BaseUrl(String),
     Branch(String),
     /// The path of the imported document of which the memory is a section.
     Document(String),
@@ -104,6 +106,8 @@ pub(crate) enum Attribute {
     /// In a request only: the digest of the imported file that claims the memory.
     OwnedBy(String),
     PageStatus(String),
+    /// Where its page says that the original is.
+    PageUrl(String),
     /// A [`SectionLocation`] as text. Few readers need it, so it is parsed on demand.
     Section(String),
     Source(String),
@@ -117,12 +121,14 @@ impl Attribute {
         match self {
             Self::Reading(text)
             | Self::Audience(text)
+            | Self::BaseUrl(text)
             | Self::Branch(text)
             | Self::Document(text)
             | Self::Folder(text)
             | Self::LocalTime(text)
             | Self::OwnedBy(text)
             | Self::PageStatus(text)
+            | Self::PageUrl(text)
             | Self::Source(text) => Some(text),
             Self::Section(text) => SectionLocation::parse(text).is_none().then_some(text),
             Self::Unknown(stored) => Some(extension::text(stored)),
@@ -284,6 +290,21 @@ impl MemoryAttributes {
 
     pub fn page_status(&self) -> Option<&str> {
         values!(self, PageStatus).max()
+    }
+
+    /// The same with the addresses of its page and of its source, of which either may be empty.
+    #[must_use]
+    pub fn with_urls(self, page: &str, base: &str) -> Self {
+        self.extended(Attribute::PageUrl, page)
+            .extended(Attribute::BaseUrl, base)
+    }
+
+    pub fn page_url(&self) -> Option<&str> {
+        values!(self, PageUrl).max()
+    }
+
+    pub fn base_url(&self) -> Option<&str> {
+        values!(self, BaseUrl).max()
     }
 
     /// The same with the speaker's UTC offset at a moment. It is stored only if their date was not that of UTC.

@@ -241,6 +241,9 @@ impl Writer<'_> {
 
     /// A message of the Chat Completions, Responses or Messages API.
     fn api_message(&mut self, message: &Value) -> io::Result<()> {
+        if let Some(user) = message.get(crate::end_user::FIELD) {
+            return self.member(crate::end_user::FIELD, user);
+        }
         let id = id_of(&message["message_id"]);
         let time = message
             .get("timestamp")

@@ -11,7 +11,9 @@ use zip::read::ZipArchive;
 use zip::write::{SimpleFileOptions, ZipWriter};
 use zip::{CompressionMethod, DateTime};
 
+use super::documents::Syntax;
 use super::{BASE_PATH, FILE_BYTES_MAX, Importer, Vault};
+use crate::foreign::Skipped;
 
 /// What every entry of a ZIP begins with in its directory.
 const ENTRY_SIGNATURE: [u8; 4] = *b"PK\x01\x02";
@@ -234,6 +236,70 @@ pub fn read_zip<R: Read + Seek>(
         match read_member(&mut zip, *index, FILE_BYTES_MAX, &mut budget)? {
             Ok(text) => importer.add(name, &text)?,
             Err(why) => importer.skip(name, &why),
+        }
+    }
+    Ok(())
+}
+
+/// As deep as the import of a folder goes.
+const FOLDER_DEPTH_MAX: usize = 32;
+
+/// Writes each file of an archive to what `create` gives for its path. If all are in one folder, the paths start inside that. A file that
+/// is no document stays empty. One damaged file fails all, because its page would otherwise seem to be gone.
+pub fn unpack_documents<R: Read + Seek, W: Write>(
+    mut reader: R,
+    limits: &ArchiveLimits,
+    skipped: &mut Skipped,
+    mut create: impl FnMut(&str) -> std::io::Result<W>,
+) -> Result<(), ArchiveError> {
+    let mut budget = Budget::new(check_size(&mut reader, limits)?, limits);
+    let mut zip = ZipArchive::new(reader)?;
+    if zip.has_duplicate_names() {
+        return Err(member("the archive", "a name appears twice in the archive"));
+    }
+    let mut names = Vec::new();
+    let mut folders = std::collections::BTreeSet::new();
+    for index in 0..zip.len() {
+        // Older tools of Windows write its own separator.
+        let name = zip
+            .name_for_index(index)
+            .transpose()?
+            .unwrap_or_default()
+            .replace('\\', "/");
+        if !name.ends_with('/') && !is_of_the_editor(&name) {
+            check_path(&name)?;
+            if name.matches('/').count() > FOLDER_DEPTH_MAX {
+                return Err(member(&name, "it is too many folders deep"));
+            }
+            folders.extend(name.match_indices('/').map(|(end, _)| name[..end].to_owned()));
+            names.push((index, name));
+        }
+        // A folder costs the disk as much as a small file.
+        if names.len() + folders.len() > limits.files_max {
+            return Err(ArchiveError::TooManyFiles { max: limits.files_max });
+        }
+    }
+    let top = format!("{}/", top_folder(names.iter().map(|(_, name)| name.as_str())));
+    let mut buffer = vec![0; 1 << 16];
+    for (index, name) in &names {
+        let path = name.strip_prefix(&top).unwrap_or(name);
+        // On Windows, a part with a colon names a drive or a stream.
+        if cfg!(windows) && path.contains(':') {
+            return Err(member(name, "its path has characters that some systems give a meaning"));
+        }
+        let mut file = zip.by_index(*index)?;
+        if file.is_symlink() {
+            skipped.mention(path, "is a link or another special file");
+            continue;
+        }
+        let mut out = create(path)?;
+        while Syntax::of(path).is_some() {
+            let count = file.read(&mut buffer)?;
+            if count == 0 {
+                break;
+            }
+            budget.spend(count)?;
+            out.write_all(&buffer[..count])?;
         }
     }
     Ok(())

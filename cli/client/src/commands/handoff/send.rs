@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 use waggle_domain::base::kind::Role;
+use waggle_formats::end_user::UserId;
 use waggle_formats::foreign::{Conversation, MessageIds, PrivateWords, counted_role};
 use waggle_formats::handoff::Message;
 
@@ -121,15 +122,22 @@ pub(super) struct Sender<'a> {
     pub(super) episodes: bool,
     pub(super) tool_boundary_splits_blocks: bool,
     pub(super) progress: &'a Progress,
+    /// The server refuses an ID that it has stored in another form, but only if it is told the ID.
+    pub(super) user: Option<&'a UserId>,
 }
 
 impl Sender<'_> {
     /// Sends everything and adds up what the cluster says.
     pub(super) fn send(&self, input: &mut Input, report: &mut Report) -> Result<(), Failed> {
         let conversations = input.conversations.clone();
+        let user = input.scope().user_id.clone();
         for conversation in &conversations {
             let client = &super::entered::client_for(self.client, conversation);
-            let sender = Sender { client, ..*self };
+            let sender = Sender {
+                client,
+                user: user.as_ref(),
+                ..*self
+            };
             match sender.send_conversation(input, conversation, report) {
                 // One conversation that changed since an earlier import must not hold up the others.
                 Err(failed) if failed.is_reused_id() && conversations.len() > 1 => {
@@ -349,9 +357,13 @@ fn call(sender: &Sender<'_>, scope: &Conversation, part: &Part, dry_run: bool) -
         "{PATH}?first_position={}&tool_boundary_splits_blocks={}&dry_run={dry_run}",
         part.first_position, sender.tool_boundary_splits_blocks
     );
+    let mut request = part.body(scope);
+    if let Some(user) = sender.user {
+        request["user_id"] = json!(user.as_str());
+    }
     let (status, body) = sender
         .client
-        .hand_off(&path, &part.body(scope), sender.episodes)
+        .hand_off(&path, &request, sender.episodes)
         .or_else(|error| match ProxyResponse::of(&error) {
             // It is worth waiting for, like the gateway's own.
             Some(proxy) if proxy.cause == Cause::Outage => Ok((proxy.status, json!({"error": proxy.to_string()}))),

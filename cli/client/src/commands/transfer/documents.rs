@@ -1,12 +1,11 @@
 //! `waggle import --documents`: makes a project's pages match a folder, or one page its file.
 
+pub(super) mod archive;
 mod choose;
 mod convert;
-mod decode;
 pub(super) mod git;
 mod paths;
 mod pdf;
-mod program;
 mod release;
 mod tally;
 
@@ -54,6 +53,10 @@ pub(super) struct Request<'a> {
     pub(super) page: Option<&'a str>,
     /// Those of [`FURTHER_KINDS`] that a folder's files may have.
     pub(super) kinds: &'a [String],
+    /// Of the files that are not Unicode.
+    pub(super) charset: Option<&'static str>,
+    /// Where the originals are.
+    pub(super) base_url: Option<&'a str>,
 }
 
 /// `send_vault` imports the files that are no pages.
@@ -267,7 +270,7 @@ impl Sender<'_> {
                 "path": file.path,
                 "text": read.text,
                 "committed_at": file.committed_at,
-                "reader": convert::reader(&file.path),
+                "reader": read.reader,
                 "release": self.released.contains(&file.path),
             }));
         }
@@ -278,7 +281,7 @@ impl Sender<'_> {
     }
 
     fn send_batch(&self, files: &[Value], ends_folder: bool, moved: &[Value], tally: &mut Tally) -> Result<()> {
-        let body = json!({
+        let mut body = json!({
             "files": files,
             "missing": self.missing.keys,
             "modified_at": self.request.modified_at.map(|at| at.to_string()),
@@ -289,6 +292,9 @@ impl Sender<'_> {
             "skip_takeover": self.skips_takeover,
             "ends_folder": ends_folder,
         });
+        if let Some(url) = self.request.base_url {
+            body["base_url"] = json!(url);
+        }
         let imported = self.sources.import(body).inspect_err(|_| {
             if tally.has_new_text() {
                 print_error("Some pages were imported. Run this again to go on.");

@@ -22,6 +22,7 @@ use crate::client::{Client, ClientArgs};
 use crate::commands::handoff;
 #[cfg(feature = "sqlite")]
 use crate::commands::migrate;
+use crate::converter::decode::charset_named;
 use crate::failure::{self, Failure};
 use crate::input::STDIN;
 use crate::output::{Detail, OutputArgs, decode, print_error, table};
@@ -54,7 +55,7 @@ pub struct Import {
     yes: bool,
     #[command(flatten)]
     how: How,
-    /// Make a folder of documents, or one of them, searchable by section.
+    /// Make a folder of documents, its ZIP file, or one document searchable by section.
     #[arg(long, requires = "project", conflicts_with_all = ["find_logs", "tenant_id"])]
     documents: bool,
     /// Make the project's source of this name match the folder, from any machine. Missing files go to the trash. Required for a folder.
@@ -63,6 +64,12 @@ pub struct Import {
     /// Also read a folder's files of these kinds, separated by commas.
     #[arg(long, value_name = "KINDS", requires = "source", value_delimiter = ',', value_parser = super::documents::FURTHER_KINDS)]
     include: Vec<String>,
+    /// The charset of the text files that are not Unicode, such as windows-1252 or shift_jis.
+    #[arg(long, value_name = "CHARSET", requires = "documents", value_parser = charset_named)]
+    encoding: Option<&'static encoding_rs::Encoding>,
+    /// Link each page to its path below this URL. The source keeps the URL, and an empty one removes it.
+    #[arg(long, value_name = "URL", requires = "source")]
+    base_url: Option<String>,
     /// Show the held text of this page, and then import it too. Can be repeated.
     #[arg(long, value_name = "PAGE", requires = "documents")]
     release: Vec<String>,
@@ -303,12 +310,11 @@ fn import_path(path: &Path, args: Import, client: &Client) -> Result<Value> {
 
 fn import_documents(path: &Path, args: &Import, client: &Client) -> Result<Value> {
     if args.session_id.is_some() || args.has_options_for_memories() {
-        return usage(
-            "documents take only --project, --source, --page, --release, --release-all, --strict, --yes and --dry-run",
-        );
+        return usage("--session-id, --strategy, --allow-dangling and --undelete are not for documents");
     }
     // Without a source, the page of a deleted file would go on answering.
-    if args.source.is_none() && path.is_dir() {
+    let is_zip = documents::archive::is_zip(path);
+    if args.source.is_none() && (path.is_dir() || is_zip) {
         let whole = path.canonicalize()?;
         let name = whole.file_name().unwrap_or_default().to_string_lossy();
         let next = format!(
@@ -318,8 +324,15 @@ fn import_documents(path: &Path, args: &Import, client: &Client) -> Result<Value
         let what = "a folder of documents needs --source; nothing was imported";
         return Err(Failure::new(failure::USAGE, what).next(next).into());
     }
+    let progress = Progress::start();
+    let mut skipped = Skipped::default();
+    let mut unpacked = None;
+    if is_zip {
+        progress.step("unpacking", None);
+        unpacked = Some(documents::archive::unpack(path, &mut skipped)?);
+    }
     let request = documents::Request {
-        path,
+        path: unpacked.as_ref().map_or(path, tempfile::TempDir::path),
         source: DocumentSource {
             project: args.how.project.clone().unwrap_or_default(),
             name: args.source.clone().unwrap_or_default(),
@@ -332,8 +345,9 @@ fn import_documents(path: &Path, args: &Import, client: &Client) -> Result<Value
         release_all: args.release_all,
         page: args.page.as_deref(),
         kinds: &args.include,
+        charset: args.encoding.map(encoding_rs::Encoding::name),
+        base_url: args.base_url.as_deref(),
     };
-    let progress = Progress::start();
     let send_vault = |upload: &Upload| {
         let how = How {
             project: args.how.project.clone(),
@@ -344,6 +358,7 @@ fn import_documents(path: &Path, args: &Import, client: &Client) -> Result<Value
     };
     let mut report = documents::import(&request, client, &progress, send_vault)?;
     drop(progress);
+    skipped.report(&mut report);
     let to = Destination {
         project: args.how.project.clone(),
         per_user: false,

@@ -203,11 +203,11 @@ mod tests {
     }
 
     /// Every kind of element, also several values of one key, keys of a later release, and values that nothing can read.
-    const ELEMENTS: &str = "$audience=team $audience=later $branch=next $document=a.md $folder=api $folder=web $later=x \
+    const ELEMENTS: &str = "$audience=team $audience=later $base_url=x $branch=next $document=a.md $folder=api $folder=web $later=x \
         $line_also_for=01010101-0101-0101-0101-010101010101 $line_continued_in=x $line_dismissed_at=aaaaaaaaaaaaaaab \
         $line_later=x $line_owner=none $line_owner=0123456789abcdef $line_sentence=One $line_sentence=Two $line_shortened=true \
         $line_state=said $line_stated_at=masked $line_wording=aaaaaaaaaaaaaaab $line_writer=gb $local_time=a $origin=imported \
-        $origin=later $page_status=old $section=x $source=wiki $tag=billing $tag=hedged $tag=pinned $tag=todo billing \
+        $origin=later $page_status=old $page_url=x $section=x $source=wiki $tag=billing $tag=hedged $tag=pinned $tag=todo billing \
         choice:redis constraint curated demoted hedged negated observed pinned requirement speaker:ana speaker:user todo zebra";
 
     #[test]

@@ -15,6 +15,8 @@ const DOCUMENT: &str = "document";
 const SECTION: &str = "section";
 const SOURCE: &str = "source";
 const PAGE_STATUS: &str = "page_status";
+const PAGE_URL: &str = "page_url";
+const BASE_URL: &str = "base_url";
 const LOCAL_TIME: &str = "local_time";
 /// A merge keeps one of these only if both memories have it. It keeps an audience, so that no repetition opens a text to others.
 const NARROWING: [&str; 2] = [FOLDER, BRANCH];
@@ -158,12 +160,14 @@ macro_rules! keys {
 
 keys! {
     Audience = AUDIENCE,
+    BaseUrl = BASE_URL,
     Branch = BRANCH,
     Document = DOCUMENT,
     Folder = FOLDER,
     LocalTime = LOCAL_TIME,
     OwnedBy = facts::OWNER,
     PageStatus = PAGE_STATUS,
+    PageUrl = PAGE_URL,
     Section = SECTION,
     Source = SOURCE,
 }
@@ -220,9 +224,9 @@ pub fn is_of_place(tag: &str) -> bool {
     matches!(key_of(tag), Some(SECTION | SOURCE | PAGE_STATUS))
 }
 
-/// Whether it does that, or names the document.
+/// Whether it does that, or names the document or its original.
 pub fn is_of_document(tag: &str) -> bool {
-    is_of_place(tag) || key_of(tag) == Some(DOCUMENT)
+    is_of_place(tag) || matches!(key_of(tag), Some(DOCUMENT | PAGE_URL | BASE_URL))
 }
 
 /// The path of the page that it names.

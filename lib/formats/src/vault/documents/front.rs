@@ -105,6 +105,22 @@ impl Front {
         Some(status)
     }
 
+    /// The address of its original. A site generator's `url` is mostly a path, which is no address.
+    pub(super) fn url(&self, warnings: &mut Vec<String>) -> String {
+        for key in ["source_url", "canonical_url", "url"] {
+            match self
+                .text(key)
+                .filter(|given| given.contains(':'))
+                .map(super::web_address)
+            {
+                Some(Ok(url)) => return url,
+                Some(Err(why)) => warnings.push(format!("its {key} {why}, so it is no link")),
+                None => {}
+            }
+        }
+        String::new()
+    }
+
     /// Hugo's aliases are addresses, and no names.
     pub(super) fn aliases(&self) -> Vec<&str> {
         let listed = self.note.records("aliases").iter().filter_map(Yaml::text);

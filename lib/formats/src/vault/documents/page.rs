@@ -173,6 +173,9 @@ pub struct Page {
     pub path: String,
     pub(super) title: String,
     pub status: String,
+    /// The addresses of its original and of its source's originals. Either may be empty.
+    pub url: String,
+    pub base_url: String,
     pub tags: Vec<String>,
     pub kind: Kind,
     pub scope: Scope,
@@ -235,6 +238,8 @@ impl Page {
             path: path.to_owned(),
             title: front.title().to_owned(),
             status: status.unwrap_or_default(),
+            url: front.url(&mut warnings),
+            base_url: String::new(),
             tags: fields.tags,
             kind: fields.kind,
             scope: fields.scope,
@@ -296,6 +301,8 @@ impl Page {
             &mut self.path,
             &mut self.title,
             &mut self.status,
+            &mut self.url,
+            &mut self.base_url,
             &mut self.source_prompt,
         ];
         for text in fields.into_iter().chain(&mut self.tags) {

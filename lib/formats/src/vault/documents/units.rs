@@ -108,8 +108,10 @@ impl Units {
             let first = units.all.len();
             let whole = one_line(&titles.join(" › "));
             let label = whole.split_at(whole.floor_char_boundary(LABEL_BYTES_MAX)).0.trim_end();
-            // A heading that the label has no room for stays in the text.
-            if let Some(last) = titles.last().filter(|_| whole.len() > LABEL_BYTES_MAX) {
+            // A heading that the label has no room for stays in the text. One with nothing below it is that text already.
+            if let Some(last) = titles.last().filter(|_| whole.len() > LABEL_BYTES_MAX)
+                && part.blocks.first().is_none_or(|block| block.text != last.trim())
+            {
                 units.add(number, Block::prose(last));
             }
             for block in &part.blocks {

@@ -1,14 +1,18 @@
 //! Brings some pages in step with their files.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use waggle_documents::{Import, MovedSection, PagePlan, Release, copies, note_of_folder, note_of_last_file, plan_page};
+use waggle_documents::{
+    Import, Inventory, MovedSection, PagePlan, Release, copies, note_of_folder, note_of_last_file, plan_page,
+};
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::owner::person_of;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::projects::PolicyView;
 use waggle_domain::state::sections::ChangeSections;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::foreign::{has_unclosed_private, without_private_ranges};
 use waggle_formats::redaction::{self, ErasedTexts, MASKED, PRIVATE_TEXT_REMOVED, Texts};
 use waggle_formats::vault::documents::{HAS_ERASED_TEXT, Page, Source, is_draft};
@@ -122,6 +126,7 @@ async fn plan(
                     .filter(|_| request.is_whole_folder)
                     .filter_map(note_of_folder),
             );
+            let base_url = request.base_url.clone().unwrap_or_else(|| base_url_of(rows, &source));
             let is_owner = person_of(&source.project_key()).is_some();
             let deadline = Instant::now() + STEP_TIME;
             let mut planned = Vec::new();
@@ -129,7 +134,7 @@ async fn plan(
                 if request.only_screens {
                     let has_erased_text = |import: &Import<'_>| {
                         import.has_sections()
-                            && read(engine, &policies, &erased, project, file, now)
+                            && read(engine, &policies, &erased, project, (file, ""), now)
                                 .is_ok_and(|page| import.has_erased_text(&page))
                     };
                     let refusal = if imports.first().is_some_and(has_erased_text) {
@@ -148,7 +153,7 @@ async fn plan(
                     planned.push((result, Vec::new()));
                     continue;
                 }
-                let page = read(engine, &policies, &erased, project, file, now);
+                let page = read(engine, &policies, &erased, project, (file, &base_url), now);
                 for import in &mut imports {
                     import.release = match (file.release, request.is_administrator || is_owner) {
                         (false, _) => Release::Nobody,
@@ -178,13 +183,26 @@ async fn plan(
         .await
 }
 
+/// A source has no row of its own, so its address is that of most of its pages. One that could not be read may have an earlier one.
+fn base_url_of(rows: TenantRows<'_>, source: &Source) -> String {
+    if !source.is_named() {
+        return String::new();
+    }
+    let mut counts = BTreeMap::<String, usize>::new();
+    for page in Inventory::sample(rows, source).pages.into_values() {
+        *counts.entry(page.base_url).or_default() += usize::from(!page.sections.is_empty());
+    }
+    let usual = counts.into_iter().max_by_key(|(_, count)| *count);
+    usual.map(|(url, _)| url).unwrap_or_default()
+}
+
 /// A rule that refuses one page stops no other.
 fn read(
     engine: &Engine,
     policies: &PolicyView,
     erased: &Arc<ErasedTexts>,
     project: &str,
-    file: &File,
+    (file, base_url): (&File, &str),
     now: Millis,
 ) -> Result<Page, String> {
     if has_unclosed_private(&file.text) {
@@ -194,6 +212,7 @@ fn read(
     let text = without_private_ranges(&file.text);
     let mut page = Page::read(&file.path, &text, file.committed_at.map(Millis), now)?;
     page.reader.clone_from(&file.reader);
+    base_url.clone_into(&mut page.base_url);
     let masked = with_pass(engine, policies, Texts::Shown, |pass| {
         pass.mask_erased(erased, Millis(0));
         page.redact(|text| pass.text(project, "its text", text).map(drop))

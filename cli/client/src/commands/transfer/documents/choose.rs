@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Result, bail, ensure};
 use waggle_formats::foreign::Skipped;
-use waggle_formats::vault::documents::{Syntax, is_converted, is_draft, is_page, without_colours};
-use waggle_formats::vault::{ArchiveError, ArchiveLimits, FILE_BYTES_MAX, belongs, document_path, is_note};
+use waggle_formats::vault::documents::{Conversion, Syntax, is_converted, is_draft, is_page};
+use waggle_formats::vault::{ArchiveError, ArchiveLimits, belongs, document_path, is_note};
 
-use super::convert::{self, Text};
-use super::{Request, git};
+use super::{Request, convert, git};
 use crate::commands::transfer::progress::Progress;
 use crate::commands::transfer::vault;
+use crate::converter::extension;
 use crate::project::work_tree;
 
 const NO_DOCUMENT: &str = "is no document; those are Markdown, text, reStructuredText, AsciiDoc, HTML, PDF, .docx, .odt, .pptx, .xlsx, \
@@ -25,7 +25,8 @@ const INSTRUCTION_FILES: [&str; 4] = ["AGENTS.md", "CLAUDE.md", "CLAUDE.local.md
 
 /// Why a file is not read, with the format that would be.
 fn refusal(path: &str) -> String {
-    let newer = match convert::extension(path).as_str() {
+    let newer = match extension(path).as_str() {
+        "zip" => return "is an archive; import it alone, with its own --source".to_owned(),
         "doc" | "docm" | "rtf" | "pages" => "docx",
         "ppt" | "pps" | "ppsx" | "pptm" | "odp" => "pptx",
         "xls" | "xlsm" | "xlsb" | "ods" | "numbers" => "xlsx",
@@ -39,20 +40,14 @@ pub(super) struct File {
     pub(super) path: String,
     pub(super) place: PathBuf,
     pub(super) committed_at: Option<String>,
+    /// Its charset, if it is not Unicode.
+    charset: Option<&'static str>,
 }
 
 impl File {
     /// What is sent.
-    pub(super) fn read(&self) -> Result<Text> {
-        let mut read = convert::read(&self.path, &self.place)?;
-        ensure!(
-            read.text.len() <= FILE_BYTES_MAX,
-            "has more than {FILE_BYTES_MAX} bytes of text; split it"
-        );
-        ensure!(!read.text.contains('\0'), "has a NUL character, so it is no text");
-        // As JSON, each would take six bytes.
-        read.text = without_colours(&read.text).replace(|c: char| c.is_control() && !c.is_whitespace(), " ");
-        Ok(read)
+    pub(super) fn read(&self) -> Result<Conversion> {
+        convert::read(&self.path, &self.place, self.charset)
     }
 }
 
@@ -68,6 +63,7 @@ pub(super) struct Chosen {
     is_named: bool,
     /// Those of [`FURTHER_KINDS`] that were asked for.
     kinds: Vec<String>,
+    charset: Option<&'static str>,
     /// The composed paths of the source's pages. Their files are read whatever their kind, or the pages would go stale.
     stored: BTreeSet<String>,
     /// The paths that Git ignores. Those of folders end in `/`.
@@ -89,6 +85,7 @@ impl Chosen {
             is_folder: whole.is_dir(),
             is_named: request.source.is_named(),
             kinds: request.kinds.to_vec(),
+            charset: request.charset,
             stored: stored
                 .pages
                 .iter()
@@ -215,7 +212,7 @@ impl Chosen {
             self.skipped.leave_out("instructions_for_agents");
             return Ok(());
         }
-        let kind = convert::extension(path);
+        let kind = extension(path);
         ensure!(
             !FURTHER_KINDS.contains(&kind.as_str()) || self.kinds.contains(&kind) || has_page,
             "is read only with --include {kind}, or when it is imported alone"
@@ -231,6 +228,7 @@ impl Chosen {
             path: path.to_owned(),
             place: place.to_owned(),
             committed_at: None,
+            charset: self.charset,
         };
         let is_converted = is_converted(path);
         let text = if is_converted { String::new() } else { file.read()?.text };

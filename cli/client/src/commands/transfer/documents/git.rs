@@ -2,14 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
 use jiff::Timestamp;
 use tokio::process::Command;
 
-use super::program::{self, Ending};
+use crate::converter::program::{self, Ending};
 
 const TIME_MAX: Duration = Duration::from_secs(120);
 /// Of a longer history, the oldest part gives no dates.
@@ -22,15 +21,12 @@ fn git(folder: &Path, arguments: &[&str]) -> Result<Ending> {
     command
         .args(["-c", "core.fsmonitor=false", "--no-optional-locks"])
         .args(arguments);
-    command
-        .current_dir(folder)
-        .stdin(Stdio::null())
-        .env("GIT_NO_LAZY_FETCH", "1");
+    command.current_dir(folder).env("GIT_NO_LAZY_FETCH", "1");
     // In a hook, these name the repository that runs it.
     for name in ["GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE"] {
         command.env_remove(name);
     }
-    program::run(command, TIME_MAX, OUTPUT_BYTES_MAX)
+    program::run(command, &[], TIME_MAX, OUTPUT_BYTES_MAX)
 }
 
 fn output(folder: &Path, arguments: &[&str]) -> Result<String> {

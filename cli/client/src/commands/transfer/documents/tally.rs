@@ -6,9 +6,8 @@ use anyhow::Result;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use waggle_formats::foreign::Skipped;
-use waggle_formats::vault::documents::Source;
+use waggle_formats::vault::documents::{Conversion, NotConverted, Source};
 
-use super::convert::{NoText, Text};
 use crate::output::decode;
 
 /// Conflicts and warnings that a report lists.
@@ -117,7 +116,7 @@ impl Tally {
         self.renamed.contains_key(key) || self.awaited.contains(key)
     }
 
-    pub(super) fn add_read(&mut self, path: &str, read: &Text) {
+    pub(super) fn add_read(&mut self, path: &str, read: &Conversion) {
         for (kind, count) in &read.left_out {
             self.skipped.leave_out_many(kind, *count);
         }
@@ -126,7 +125,7 @@ impl Tally {
     }
 
     pub(super) fn add_unread(&mut self, path: &str, error: &anyhow::Error) {
-        if error.is::<NoText>() {
+        if matches!(error.downcast_ref(), Some(NotConverted::NoText)) {
             self.skipped.mention(path, &error.to_string());
         } else {
             self.skipped.add(path, &error.to_string());

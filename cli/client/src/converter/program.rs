@@ -5,7 +5,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
-use tokio::io::{AsyncRead, AsyncReadExt as _};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::Command;
 
 use crate::client::block_on;
@@ -14,7 +14,7 @@ use crate::client::block_on;
 const ERROR_BYTES_MAX: u64 = 2_048;
 const VERSION_BYTES_MAX: usize = 64;
 
-pub(super) enum Ending {
+pub(crate) enum Ending {
     Done(Vec<u8>),
     /// It was stopped after this much output.
     Cut(Vec<u8>),
@@ -23,8 +23,13 @@ pub(super) enum Ending {
     NotInstalled,
 }
 
-pub(super) fn run(mut command: Command, time_max: Duration, bytes_max: usize) -> Result<Ending> {
-    command.stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
+/// A file is given as `input`, so that no file's name can pass for an option or an address.
+pub(crate) fn run(mut command: Command, input: &[u8], time_max: Duration, bytes_max: usize) -> Result<Ending> {
+    command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .kill_on_drop(true);
     let work = async {
         let mut child = match command.spawn() {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Ending::NotInstalled),
@@ -35,6 +40,12 @@ pub(super) fn run(mut command: Command, time_max: Duration, bytes_max: usize) ->
             .take()
             .zip(child.stderr.take())
             .ok_or(io::ErrorKind::BrokenPipe)?;
+        let mut pipe = child.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?;
+        let feed = async move {
+            // A program that refuses its input may not read all of it, and its ending says why.
+            drop(pipe.write_all(input).await);
+            io::Result::Ok(())
+        };
         let output = async {
             let output = beginning(out, bytes_max as u64 + 1).await?;
             if output.len() > bytes_max {
@@ -42,7 +53,7 @@ pub(super) fn run(mut command: Command, time_max: Duration, bytes_max: usize) ->
             }
             io::Result::Ok(output)
         };
-        let (output, said) = futures::try_join!(output, first_line(errors))?;
+        let (output, said, ()) = futures::try_join!(output, first_line(errors), feed)?;
         let status = child.wait().await?;
         io::Result::Ok(match status.success() {
             _ if output.len() > bytes_max => Ending::Cut(output),
@@ -57,7 +68,7 @@ pub(super) fn run(mut command: Command, time_max: Duration, bytes_max: usize) ->
 }
 
 /// The start of the first line that a program prints for an option, on either output.
-pub(super) fn first_words(name: &str, option: &str, time_max: Duration) -> Option<String> {
+pub(crate) fn first_words(name: &str, option: &str, time_max: Duration) -> Option<String> {
     let mut command = Command::new(name);
     command.arg(option).stdin(Stdio::null()).kill_on_drop(true);
     let output = block_on(async { Ok(tokio::time::timeout(time_max, command.output()).await??) }).ok()?;
@@ -93,7 +104,7 @@ mod tests {
     fn shell(script: &str, millis: u64) -> Result<Ending> {
         let mut command = Command::new("sh");
         command.args(["-c", script]);
-        run(command, Duration::from_millis(millis), 10)
+        run(command, &[], Duration::from_millis(millis), 10)
     }
 
     #[test]
