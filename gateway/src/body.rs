@@ -16,12 +16,13 @@ const DEPTH_MAX: usize = 64;
 const VALUES_MAX: usize = 200_000;
 const READ_TIME_MAX: Duration = Duration::from_secs(30);
 
+pub(crate) fn announced_length(headers: &HeaderMap) -> Option<u64> {
+    headers.get(CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
+}
+
 /// Reads a whole JSON body, counting as it comes, whatever Content-Length says.
 pub(crate) async fn read(headers: &HeaderMap, body: Body, bytes_max: usize) -> Result<Bytes, Fault> {
-    let announced = headers
-        .get(CONTENT_LENGTH)
-        .and_then(|value| value.to_str().ok()?.parse::<u64>().ok());
-    if let Some(size) = announced
+    if let Some(size) = announced_length(headers)
         && size > bytes_max as u64
     {
         return Err(too_large(bytes_max, &format!("Content-Length is {size}")));

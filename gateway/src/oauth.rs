@@ -3,6 +3,7 @@
 
 mod access;
 mod authorize;
+mod browser;
 mod client_documents;
 mod client_secrets;
 mod clients;

@@ -130,6 +130,8 @@ pub struct GatewayOptions {
     pub metrics: Option<PrometheusHandle>,
     /// Where uploads wait for their import. Emptied of them at start: no two gateways share one.
     pub spool_dir: PathBuf,
+    /// Converts a document in a child process.
+    pub converter: waggle_formats::vault::documents::Converter,
     /// How long calls in progress may take after shutdown began.
     pub drain_time: Duration,
     /// How long clients are still served after the beginning of a shutdown, while `/readyz` sends balancers elsewhere and

@@ -4,11 +4,14 @@ pub(crate) fn memory(base_url: &str, id: &str) -> String {
     link(base_url, &[("memory", id)])
 }
 
-pub(crate) fn conversation(base_url: &str, project: &str, session: &str) -> String {
-    link(
-        base_url,
-        &[("page", "conversations"), ("session", session), ("of", project)],
-    )
+/// A chat app may record without a session, and then only the turn tells which chat is meant.
+pub(crate) fn conversation(base_url: &str, project: &str, session: &str, turn: &str) -> String {
+    let chat = if session.is_empty() {
+        ("turn", turn)
+    } else {
+        ("session", session)
+    };
+    link(base_url, &[("page", "conversations"), chat, ("of", project)])
 }
 
 fn link(base_url: &str, route: &[(&str, &str)]) -> String {

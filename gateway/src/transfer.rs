@@ -23,6 +23,7 @@ use std::time::Duration;
 
 use waggle_config::limits::{TRANSFERS_MAX, TRANSFERS_PER_TENANT_MAX};
 use waggle_config::runtime::places::{Place, Places};
+use waggle_formats::vault::documents::Converter;
 
 use crate::auth::Caller;
 use crate::fault::Fault;
@@ -38,6 +39,7 @@ pub(crate) struct Transfer {
     pub(crate) signing: Signing,
     /// A conversion holds its whole file in memory, so they take turns.
     pub(crate) converting: std::sync::Arc<tokio::sync::Mutex<()>>,
+    pub(crate) converter: Converter,
     running: Places,
 }
 
@@ -49,6 +51,7 @@ impl Transfer {
             uploads: Uploads::open(&options.spool_dir, secret)?,
             signing: Signing::new(secret),
             converting: std::sync::Arc::default(),
+            converter: options.converter,
             running: Places::new(TRANSFERS_MAX, TRANSFERS_PER_TENANT_MAX),
         })
     }

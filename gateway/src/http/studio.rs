@@ -25,8 +25,7 @@ const SVG: &str = "image/svg+xml";
 /// The path under `/studio/`, the content type and the content.
 type Asset = (&'static str, &'static str, &'static [u8]);
 
-static MEMORY_PAGES: [Asset; 5] = [
-    ("word.js", SCRIPT, include_bytes!("../../studio/dist/word.js")),
+static MEMORY_PAGES: [Asset; 4] = [
     ("pdf.js", SCRIPT, include_bytes!("../../studio/dist/pdf.js")),
     ("", HTML, include_bytes!("../../studio/dist/studio.html")),
     ("studio.js", SCRIPT, include_bytes!("../../studio/dist/studio.js")),

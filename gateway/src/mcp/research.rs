@@ -139,11 +139,15 @@ impl Research<'_> {
     }
 
     fn memory(&self, node: &Value) -> Value {
-        json!({"id": node["id"], "title": self.marked(text(node, "project"), text(node, "label")), "url": studio_links::memory(&self.base_url, text(node, "id")), "text": node["content"]})
+        let url = match text(node, "original_url") {
+            "" => studio_links::memory(&self.base_url, text(node, "id")),
+            original => original.to_owned(),
+        };
+        json!({"id": node["id"], "title": self.marked(text(node, "project"), text(node, "label")), "url": url, "text": node["content"]})
     }
 
-    fn conversation(&self, project: &str, session: &str) -> String {
-        studio_links::conversation(&self.base_url, project, session)
+    fn conversation(&self, project: &str, session: &str, turn: &str) -> String {
+        studio_links::conversation(&self.base_url, project, session, turn)
     }
 
     async fn search(&self, query: &Value) -> Result<Value, Fault> {
@@ -160,7 +164,7 @@ impl Research<'_> {
                 ["turn_id", "project", "session_id", "text"].map(|name| text(turn, name));
             let said = format!("{}{said}", outdated(turn));
             Some(
-                json!({"id": format!("{TURN}{id}:{project}"), "title": self.marked(project, &title(&said)), "url": self.conversation(project, session), "text": said}),
+                json!({"id": format!("{TURN}{id}:{project}"), "title": self.marked(project, &title(&said)), "url": self.conversation(project, session, id), "text": said}),
             )
         };
         Ok(json!({"results": list(&found, "fusion_hits").filter_map(result).collect::<Vec<_>>()}))
@@ -198,7 +202,7 @@ impl Research<'_> {
         Ok(json!({
             "id": id,
             "title": title(&format!("{}{}", outdated(own), text(own, "content"))),
-            "url": self.conversation(project, text(own, "session")),
+            "url": self.conversation(project, text(own, "session"), turn),
             "text": list(&replay, "entries").filter(|entry| !text(entry, "content").is_empty()).map(line).collect::<Vec<_>>().join("\n\n"),
             "metadata": {"said_at": own["observed_at"]},
         }))

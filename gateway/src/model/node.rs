@@ -3,6 +3,7 @@
 use serde_json::{Map, Value};
 use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_domain::graph::attributes::{MemoryAttributes, extension, tags};
+use waggle_formats::vault::documents::original_url;
 use waggle_proto::wire;
 
 use super::{ConflictMark, PersonName, Wording, confidence, from_thousandths, id, node_type, output, role, time};
@@ -35,6 +36,8 @@ output! {
         /// For a section of a document: its source's name, and what its page says of itself, such as "superseded".
         source_name?: String,
         page_status?: String,
+        /// Where its page's original is.
+        original_url?: String,
         #[serde(flatten)]
         origin: RemoteOrigin,
         #[serde(flatten)]
@@ -62,6 +65,8 @@ output! {
         /// The parts of the repository that it concerns, if not all.
         folders?: Vec<String>,
         branch?: String,
+        /// For a section of a document: where its page's original is.
+        original_url?: String,
         aliases?: Vec<Alias>,
         source_prompt?: String,
         metadata?: Map<String, Value>,
@@ -166,6 +171,7 @@ impl From<&wire::Memory> for BriefNode {
             updated_at: time(memory.updated_at),
             source_name: attributes.source().unwrap_or_default().to_owned(),
             page_status: attributes.page_status().unwrap_or_default().to_owned(),
+            original_url: original_url(&attributes).unwrap_or_default(),
             origin: RemoteOrigin::new(&memory.origin_site, &memory.author),
             wording: Wording::of_memory(memory),
         }
@@ -212,6 +218,7 @@ impl Node {
             tags: memory.tags,
             folders: attributes.folders().map(str::to_owned).collect(),
             branch: attributes.branch().unwrap_or_default().to_owned(),
+            original_url: original_url(&attributes).unwrap_or_default(),
             aliases: memory.aliases.into_iter().map(alias).collect(),
             source_prompt: memory.source_prompt,
             metadata: serde_json::from_str(&memory.metadata).unwrap_or_default(),

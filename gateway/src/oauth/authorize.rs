@@ -28,6 +28,12 @@ pub(super) struct Pending {
     /// Set while this browser waits for its person's approval on another device.
     #[serde(default)]
     pub(super) pairing: Option<device::Ticket>,
+    /// The key or invitation of somebody else than the browser's person, while the page asks whether to switch.
+    #[serde(default)]
+    pub(super) secret: Option<String>,
+    /// Somebody has signed out of Studio here, so the provider must not pass its earlier login on.
+    #[serde(default)]
+    pub(super) asks_who: bool,
     pub(super) until: i64,
 }
 
@@ -139,10 +145,13 @@ pub(super) async fn ask(exchange: &Exchange<'_>) -> Result<Response, Refusal> {
         state: exchange.get("state").map(str::to_owned),
         user_code: None,
         pairing: None,
+        secret: None,
+        asks_who: false,
         until: exchange.now().0 + SIGN_IN_TIME,
     };
     pending.terms = read.map_err(|refusal| pending.refuse(refusal))?;
-    if pending.terms.is_studio() && exchange.get("prompt") != Some("consent") {
+    pending.asks_who = pending.terms.is_studio() && exchange.get("prompt") == Some("consent");
+    if pending.terms.is_studio() && !pending.asks_who {
         return Box::pin(open_studio(exchange, pending)).await;
     }
     show(exchange, &pending, None).await
@@ -178,14 +187,19 @@ fn keep_browser_cookie(exchange: &Exchange<'_>) -> Result<String, Refusal> {
     Ok(browser)
 }
 
+/// Only this browser can send the request back.
+fn seal(exchange: &Exchange<'_>, pending: &Pending) -> Result<String, Refusal> {
+    let browser = keep_browser_cookie(exchange)?;
+    Ok(exchange.server.keys.seal(&format!("consent {browser}"), pending)?)
+}
+
 /// The consent page. Every other client's request gets it, whatever the person has allowed before.
 pub(super) async fn show(
     exchange: &Exchange<'_>,
     pending: &Pending,
     problem: Option<&str>,
 ) -> Result<Response, Refusal> {
-    let browser = keep_browser_cookie(exchange)?;
-    let sealed = exchange.server.keys.seal(&format!("consent {browser}"), pending)?;
+    let sealed = seal(exchange, pending)?;
     let proof = match exchange.app.auth.oidc() {
         Some(_) => page::Proof::Provider,
         None => page::Proof::Secret(invitations::session(exchange).await?.map(|(_, name)| name)),
@@ -244,14 +258,49 @@ pub(super) async fn consent(exchange: &Exchange<'_>) -> Result<Response, Refusal
     if let Some(ticket) = pending.pairing.clone() {
         return Box::pin(pairing::redeem(exchange, pending, &ticket)).await;
     }
-    match invitations::identify(exchange, &tokens::digest(browser(exchange)?)).await {
-        Ok(subject) => finish(exchange, &pending, subject).await,
-        Err(fault) if fault.status == 401 => {
-            note_refusal(fault.code);
-            show(exchange, &pending, Some(&fault.what)).await
+    Box::pin(identify(exchange, pending)).await
+}
+
+/// A browser is one person at a time, so somebody else's secret first asks, and then ends the earlier person's sign-in.
+async fn identify(exchange: &Exchange<'_>, mut pending: Pending) -> Result<Response, Refusal> {
+    let secret = pending.secret.take().or(exchange.get("secret").map(str::to_owned));
+    let earlier = invitations::stored_session(exchange).await?;
+    let mut switches = false;
+    if let Some(secret) = &secret
+        && let Some(occupant) = super::browser::occupant(exchange).await?
+        && let Some(next) = invitations::person_of(exchange, secret).await?
+        && next.id != occupant.person.id
+    {
+        if exchange.get("switch").is_none() {
+            pending.secret = Some(secret.clone());
+            return Ok(page::switch(
+                &exchange.issuer,
+                &seal(exchange, &pending)?,
+                &occupant,
+                &next,
+            ));
         }
-        Err(fault) => Err(fault.into()),
+        switches = true;
     }
+    let browser = tokens::digest(browser(exchange)?);
+    let subject = match invitations::identify(exchange, secret.as_deref(), &browser).await {
+        Err(fault) if fault.status == 401 => {
+            super::routes::audit_refusal(exchange.app, "/oauth/consent", fault.code);
+            return show(exchange, &pending, Some(&fault.what)).await;
+        }
+        subject => subject?,
+    };
+    // An invitation replaces the cookie, also that of its own person. A key does not.
+    let cookie = exchange.session.lock().clone();
+    if let Some(session) = earlier
+        && (switches || cookie.as_ref().is_some_and(|name| *name != session.name))
+    {
+        super::browser::end(exchange, &session).await?;
+        if cookie.is_none() {
+            invitations::drop_cookie(exchange);
+        }
+    }
+    finish(exchange, &pending, subject).await
 }
 
 /// Records the grant of a person who has consented and is identified.

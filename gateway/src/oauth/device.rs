@@ -120,6 +120,8 @@ pub(super) async fn activate(exchange: &Exchange<'_>) -> Result<Response, Refusa
             state: None,
             user_code: Some(device.name),
             pairing: None,
+            secret: None,
+            asks_who: false,
             until: device.expires_at.0,
         },
         None,

@@ -140,6 +140,17 @@ pub(crate) async fn of(app: &App, tenant: &TenantId, authors: &[String]) -> Resu
     Ok(all)
 }
 
+/// The grants that end with this one: a browser and its tabs are one sign-in. The browser is last, so that a failed end can be repeated.
+pub(crate) fn of_device<'a>(all: &'a [Stored<Grant>], one: &Stored<Grant>) -> Vec<&'a Stored<Grant>> {
+    let browser = one.value.terms.browser.as_ref().unwrap_or(&one.name);
+    let mut device = Vec::from_iter(
+        all.iter()
+            .filter(|tab| tab.value.terms.browser.as_ref() == Some(browser)),
+    );
+    device.extend(all.iter().find(|grant| grant.name == *browser));
+    device
+}
+
 /// Returns its name.
 pub(super) async fn create(
     app: &App,
@@ -184,9 +195,14 @@ pub(super) async fn create(
     Ok(name)
 }
 
+/// The part of a grant's name that its person sees.
+pub(crate) fn id_of(name: &str) -> &str {
+    name.rsplit('/').next().unwrap_or_default()
+}
+
 impl Stored<Grant> {
     pub(crate) fn id(&self) -> &str {
-        self.name.rsplit('/').next().unwrap_or_default()
+        id_of(&self.name)
     }
 
     pub(super) fn tenant(&self) -> Option<TenantId> {

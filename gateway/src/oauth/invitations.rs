@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::KeyScopes;
 
+use super::browser::Person;
 use super::exchange::Exchange;
 use super::grants::{self, Grant, Subject, Terms};
 use super::store::{Kind, Stored};
@@ -72,15 +73,22 @@ pub(crate) async fn pending(app: &App) -> Result<HashMap<String, Millis>, Fault>
     Ok(unused.map(|stored| (stored.value.key_id, stored.expires_at)).collect())
 }
 
+/// The grant that this browser's cookie names.
+pub(super) async fn stored_session(exchange: &Exchange<'_>) -> Result<Option<Stored<Grant>>, Fault> {
+    let cookie = exchange.cookie(SESSION_COOKIE);
+    match cookie.and_then(|cookie| exchange.server.keys.verify(tokens::SESSION, cookie)) {
+        Some((name, _)) => Stored::get(exchange.app, name).await,
+        None => Ok(None),
+    }
+}
+
+pub(super) fn drop_cookie(exchange: &Exchange<'_>) {
+    exchange.set_cookie(SESSION_COOKIE, "", 0);
+}
+
 /// The person who has used an invitation in this browser, and their name.
 pub(super) async fn session(exchange: &Exchange<'_>) -> Result<Option<(Subject, String)>, Fault> {
-    let Some((name, _)) = exchange
-        .cookie(SESSION_COOKIE)
-        .and_then(|cookie| exchange.server.keys.verify(tokens::SESSION, cookie))
-    else {
-        return Ok(None);
-    };
-    let Some(mut stored) = Stored::<Grant>::get(exchange.app, name).await? else {
+    let Some(mut stored) = stored_session(exchange).await? else {
         return Ok(None);
     };
     if std::mem::replace(&mut stored.value.generation, LASTING) < LASTING {
@@ -92,7 +100,7 @@ pub(super) async fn session(exchange: &Exchange<'_>) -> Result<Option<(Subject, 
         .await
         .ok()
         .and_then(|caller| caller.identity.owner);
-    set_session(exchange, name);
+    set_session(exchange, &stored.name);
     Ok(owner.map(|owner| (subject, owner.name.clone())))
 }
 
@@ -157,18 +165,41 @@ pub(super) async fn extend_sessions(exchange: &Exchange<'_>, client: &mut Stored
     Ok(())
 }
 
+/// People paste an invitation's whole link.
+fn bare(secret: &str) -> &str {
+    let secret = secret.trim();
+    secret
+        .rsplit_once(LINK_PATH)
+        .map_or(secret, |(_, invitation)| invitation)
+}
+
+/// Whom an API key or an invitation stands for. `None` if it would sign nobody in.
+pub(super) async fn person_of(exchange: &Exchange<'_>, secret: &str) -> Result<Option<Person>, Fault> {
+    let secret = bare(secret);
+    let auth = &exchange.app.auth;
+    let caller = if secret.starts_with(PREFIX) {
+        let Some(invitation) = Stored::<Invitation>::get(exchange.app, &tokens::digest(secret)).await? else {
+            return Ok(None);
+        };
+        Box::pin(auth.caller_of_key_id(&invitation.value.key_id)).await
+    } else {
+        Box::pin(auth.caller_of_key(secret)).await
+    };
+    match caller {
+        Err(fault) if matches!(fault.status, 401 | 403) => Ok(None),
+        caller => Ok(Some(Person::from(&caller?))),
+    }
+}
+
 /// `browser` is the digest of the cookie that ties the pages of this sign-in together.
-pub(super) async fn identify(exchange: &Exchange<'_>, browser: &str) -> Result<Subject, Fault> {
+pub(super) async fn identify(exchange: &Exchange<'_>, secret: Option<&str>, browser: &str) -> Result<Subject, Fault> {
     let (app, refused) = (exchange.app, |what| Fault::new("authentication_failed", what));
-    let Some(secret) = exchange.get("secret").map(str::trim) else {
+    let Some(secret) = secret.map(bare) else {
         return Ok(session(exchange)
             .await?
             .ok_or_else(|| refused("enter your invitation or API key"))?
             .0);
     };
-    let secret = secret
-        .rsplit_once(LINK_PATH)
-        .map_or(secret, |(_, invitation)| invitation);
     if !secret.starts_with(PREFIX) {
         return Ok(Subject::Key(Box::pin(app.auth.caller_of_key(secret)).await?.key_id));
     }

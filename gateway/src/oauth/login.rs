@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use waggle_config::checked::sign_in::GOOGLE;
 
 use super::authorize::{self, Pending};
+use super::browser::SIGNED_OUT_COOKIE;
 use super::exchange::Exchange;
 use super::grants::{Account, Subject};
 use super::provider::{Provider, check_domain, denied, unavailable};
@@ -63,6 +64,15 @@ pub(super) async fn start(
     // A refresh token takes a consent prompt, except at Entra ID, where that locks out everybody who may not consent.
     let is_entra = provider.discovery.get("cloud_instance_name").is_some();
     let prompts = is_offline_at_google || (secrets.asked_for_offline_access && !is_entra);
+    let mut prompt = Vec::from_iter(prompts.then_some("consent"));
+    if secrets.pending.asks_who || exchange.cookie(SIGNED_OUT_COOKIE).is_some() {
+        // Google lacks the standard's value.
+        prompt.push(if provider.oidc.config.issuer == GOOGLE {
+            "select_account"
+        } else {
+            "login"
+        });
+    }
     url.query_pairs_mut()
         .extend_pairs([("response_type", "code"), ("code_challenge_method", "S256")])
         .extend_pairs([
@@ -73,7 +83,7 @@ pub(super) async fn start(
             ("nonce", &secrets.nonce),
             ("code_challenge", &tokens::digest(&secrets.verifier)),
         ])
-        .extend_pairs(prompts.then_some(("prompt", "consent")))
+        .extend_pairs((!prompt.is_empty()).then(|| ("prompt", prompt.join(" "))))
         .extend_pairs(is_offline_at_google.then_some(("access_type", "offline")));
     let context = format!("login {browser}");
     let login = Login(exchange.server.keys.seal(&context, &secrets)?);
@@ -97,7 +107,12 @@ pub(super) async fn callback(exchange: &Exchange<'_>) -> Result<Response, Refusa
         return Err(authorize::expired());
     }
     match identify(exchange, &secrets).await {
-        Ok(subject) => authorize::finish(exchange, &secrets.pending, subject).await,
+        Ok(subject) => {
+            if exchange.cookie(SIGNED_OUT_COOKIE).is_some() {
+                exchange.set_cookie(SIGNED_OUT_COOKIE, "", 0);
+            }
+            authorize::finish(exchange, &secrets.pending, subject).await
+        }
         // A provider may list the scope, and refuse it to this client or this person.
         Err(refusal) if refusal.error == "invalid_scope" && secrets.asked_for_offline_access => {
             start(exchange, authorize::browser(exchange)?, secrets.pending, false).await

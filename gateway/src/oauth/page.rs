@@ -6,6 +6,7 @@ use http::header::{CACHE_CONTROL, LOCATION, REFERRER_POLICY};
 use url::Url;
 
 use super::authorize::Pending;
+use super::browser::{Occupant, Person};
 use super::refusal::Refusal;
 use crate::http::html::{escape, respond};
 
@@ -86,13 +87,34 @@ pub(super) fn refusal(issuer: &str, refusal: &Refusal) -> Response {
         "{}<p><code>{}</code></p>{}",
         error(Some(&refusal.description)).1,
         refusal.error,
-        back.unwrap_or_default()
+        back.unwrap_or_else(|| format!(r#"<p><a href="{}/studio/">Open Studio</a></p>"#, escape(issuer)))
     );
     page(issuer, refusal.status, "You are not signed in", &body)
 }
 
 pub(super) fn done(issuer: &str, title: &str) -> Response {
     page(issuer, StatusCode::OK, title, "<p>You can close this page.</p>")
+}
+
+pub(super) fn switch(issuer: &str, sealed: &str, occupant: &Occupant, next: &Person) -> Response {
+    let [earlier, next] = [&occupant.person.name, &next.name].map(|name| format!("<bdi>{}</bdi>", escape(name)));
+    let mut warning = String::new();
+    if occupant.is_only_browser {
+        warning = format!(
+            r#"<p class="warning">This is the only browser of {earlier}, who then needs an API key or a new invitation. To keep it, use a
+private window.</p>"#
+        );
+    }
+    let body = format!(
+        r#"<p>This browser is signed in as <strong>{earlier}</strong>, and that key or invitation is for <strong>{next}</strong>. Going on
+signs {earlier} out of this browser. Their connected apps keep working.</p>{warning}
+<form method="post" action="consent">
+<input type="hidden" name="request" value="{sealed}">
+<button name="switch" value="true">Continue as {next}</button>
+<button class="secondary" name="deny" value="true">Cancel</button>
+</form>"#
+    );
+    page(issuer, StatusCode::OK, "Sign in as somebody else?", &body)
 }
 
 pub(super) fn activation(issuer: &str, problem: Option<&str>) -> Response {

@@ -24,6 +24,13 @@ pub(super) async fn start(exchange: &Exchange<'_>, mut pending: Pending) -> Resu
     authorize::show(exchange, &pending, None).await
 }
 
+/// Whether a second click finds the browser with this very grant.
+async fn is_taken(exchange: &Exchange<'_>, session: &Stored<Grant>) -> Result<bool, Refusal> {
+    Ok(invitations::stored_session(exchange)
+        .await?
+        .is_some_and(|own| own.name == session.name))
+}
+
 /// Completes the sign-in for which the code was asked, once that is approved.
 pub(super) async fn redeem(
     exchange: &Exchange<'_>,
@@ -42,6 +49,11 @@ pub(super) async fn redeem(
                     .map_or(caller.principal, |owner| owner.name.clone());
                 pending.pairing.insert(ticket.clone()).approver = Some(name);
                 return authorize::show(exchange, &pending, None).await;
+            }
+            Some(session)
+                if super::browser::occupant(exchange).await?.is_some() && !is_taken(exchange, &session).await? =>
+            {
+                "somebody has signed in to this browser meanwhile"
             }
             Some(mut session) => {
                 invitations::keep_browser(exchange, &mut session).await?;

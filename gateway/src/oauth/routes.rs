@@ -14,7 +14,7 @@ use waggle_domain::cluster::meta::KeyScopes;
 
 use super::exchange::{Exchange, parameters};
 use super::refusal::Refusal;
-use super::{authorize, client_secrets, clients, device, login, page, token};
+use super::{authorize, browser, client_secrets, clients, device, login, page, token};
 use crate::audit::recorder::Group;
 use crate::http::answer::{json_response, not_found, rest_fault};
 use crate::state::App;
@@ -34,10 +34,12 @@ enum Step {
     Activate,
     Consent,
     Callback,
+    Browser,
+    SignOut,
 }
 
 /// With the requests that one address may send in a minute. Where there is no number, the grant has a limit.
-const ROUTES: [(&str, &str, Step, Option<u32>); 13] = [
+const ROUTES: [(&str, &str, Step, Option<u32>); 15] = [
     ("GET", "/.well-known/oauth-authorization-server", Step::Metadata, None),
     // `waggle login` and some clients look only here.
     ("GET", "/.well-known/openid-configuration", Step::Metadata, None),
@@ -63,6 +65,8 @@ const ROUTES: [(&str, &str, Step, Option<u32>); 13] = [
     ("GET", "/oauth/activate", Step::Activate, Some(60)),
     ("POST", "/oauth/consent", Step::Consent, Some(300)),
     ("GET", "/oauth/callback", Step::Callback, Some(300)),
+    ("POST", "/oauth/browser", Step::Browser, Some(300)),
+    ("POST", "/oauth/sign-out", Step::SignOut, Some(300)),
 ];
 
 pub(crate) fn routes() -> Router<Arc<App>> {
@@ -102,7 +106,13 @@ async fn serve(
     };
     // No other site may read a page.
     let is_page = matches!(step, Step::Authorize | Step::Activate | Step::Consent | Step::Callback);
-    if parts.method == Method::OPTIONS && !is_page {
+    // These act on the cookie alone, which a neighbouring host's page would also send.
+    let is_of_studio = matches!(step, Step::Browser | Step::SignOut);
+    if is_of_studio && is_foreign {
+        return StatusCode::FORBIDDEN.into_response();
+    }
+    let is_open_to_sites = !is_page && !is_of_studio;
+    if parts.method == Method::OPTIONS && is_open_to_sites {
         let mut response = StatusCode::NO_CONTENT.into_response();
         origin.mark_preflight(response.headers_mut(), method);
         return response;
@@ -145,7 +155,7 @@ async fn serve(
         response
     });
     exchange.write_cookies(response.headers_mut());
-    if !is_page {
+    if is_open_to_sites {
         origin.mark(response.headers_mut());
     }
     response
@@ -186,6 +196,11 @@ async fn run(exchange: &mut Exchange<'_>, step: Step, body: Body) -> Result<Resp
         Step::Activate => device::activate(exchange).await,
         Step::Consent => Box::pin(authorize::consent(exchange)).await,
         Step::Callback => Box::pin(login::callback(exchange)).await,
+        Step::Browser => Box::pin(browser::describe(exchange)).await.map(ok),
+        Step::SignOut => {
+            Box::pin(browser::sign_out(exchange)).await?;
+            Ok(ok(json!({})))
+        }
     }
 }
 

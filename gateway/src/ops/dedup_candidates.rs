@@ -6,6 +6,9 @@ pub(super) struct DedupCandidates {
     scope: Scope,
     #[schemars(range(min = 0.85, max = 0.99), extend("default" = 0.85))]
     threshold: f64,
+    /// Leave out the sections of documents, and pairs that differ in a quantity or a time
+    #[schemars(extend("x-hidden" = true))]
+    only_mergeable: bool,
     #[serde(flatten)]
     _paging: Paging,
 }
@@ -37,6 +40,7 @@ impl Operation for DedupCandidates {
             context: None,
             scope: Some(self.scope.into_wire()),
             threshold_thousandths: to_thousandths(self.threshold),
+            only_mergeable: self.only_mergeable,
         };
         let reply = cx.send(request).await?;
         let items = reply.pairs.into_iter().filter_map(|pair| {

@@ -41,6 +41,8 @@ output! {
         expires_at: String,
         /// This request came with its token.
         current: bool,
+        /// For Studio in an invited or added browser: that browser's ID. Ending either ends both.
+        browser?: String,
     }
 
     pub(super) struct EndedGrant {
@@ -80,6 +82,14 @@ impl Operation for ListGrants {
             .map(|grant| GrantInfo {
                 id: grant.id().to_owned(),
                 current: cx.caller.identity.grant.as_deref() == Some(&grant.name),
+                browser: grant
+                    .value
+                    .terms
+                    .browser
+                    .as_deref()
+                    .map(grants::id_of)
+                    .unwrap_or_default()
+                    .to_owned(),
                 client_id: grant.value.terms.client_id,
                 client_name: grant.value.terms.client_name,
                 redirect_uri: grant.value.terms.redirect_uri,
@@ -123,16 +133,12 @@ impl Operation for EndGrant {
                 "a client that only reads cannot end a sign-in that may do more",
             ));
         }
-        // A lost device must not keep its open tabs. They go first, so that a failed call can be repeated.
-        for tab in all
-            .iter()
-            .filter(|one| one.value.terms.browser.as_ref() == Some(&grant.name))
-        {
-            if cx.caller.identity.grant.as_deref() != Some(&tab.name) {
-                tab.end(cx.app, &cx.caller.principal, "grant.ended").await?;
-            }
+        // The caller's own grant goes last, because a failed call needs it to be repeated.
+        let mut device = grants::of_device(&all, grant);
+        device.sort_by_key(|one| cx.caller.identity.grant.as_deref() == Some(&one.name));
+        for one in device {
+            one.end(cx.app, &cx.caller.principal, "grant.ended").await?;
         }
-        grant.end(cx.app, &cx.caller.principal, "grant.ended").await?;
         Ok(EndedGrant { id: self.id.0 }.into())
     }
 }

@@ -73,6 +73,8 @@ output! {
         loss_count?: u64,
         losses?: Vec<Loss>,
         renamed?: Vec<Renamed>,
+        /// In a dry run: the first 1,000 shared projects that the file names.
+        projects?: Vec<String>,
     }
 
     pub(super) struct ImportConflict {
@@ -157,6 +159,7 @@ impl ImportOptions {
         };
         Ok(BackupImported {
             format: done.format,
+            projects: if self.dry_run { done.projects } else { Vec::new() },
             warnings: import_warnings(reply.masked, reply.with_private_text),
             nodes_created: nodes.created,
             nodes_updated: nodes.updated,

@@ -4,6 +4,8 @@ use waggle_domain::graph::speaker;
 use waggle_language::passage::PassageFinder;
 
 use super::agent::AROUND_DEFAULT;
+use waggle_formats::vault::documents::original_url;
+
 use super::prelude::*;
 use crate::cursor::Position;
 
@@ -163,7 +165,7 @@ impl Operation for MemoryReplay {
             entries: Vec::new(),
             sections: Vec::new(),
         };
-        let link = studio_link(cx, &found, &self.memory_id.0);
+        let link = original_link(&found) + &studio_link(cx, &found, &self.memory_id.0);
         if !found.sections.is_empty() && found.entries.is_empty() {
             let mut reply = sections(cx, output, &found.sections, &self.memory_id.0).await;
             reply.answer.closing = link;
@@ -206,6 +208,12 @@ impl Operation for MemoryReplay {
     }
 }
 
+fn original_link(found: &wire::ReplayReply) -> String {
+    let mut memories = found.memory.iter().chain(&found.sections);
+    let url = memories.find_map(|memory| original_url(&attributes(memory)));
+    url.map(|url| format!("\nOriginal: {url}")).unwrap_or_default()
+}
+
 /// The last line of an agent's reply, with which it can give its user the source. An end user cannot open Studio.
 fn studio_link(cx: &Context<'_>, found: &wire::ReplayReply, item: &[u8]) -> String {
     if !found.found || cx.caller.identity.end_user.is_some() {
@@ -213,7 +221,7 @@ fn studio_link(cx: &Context<'_>, found: &wire::ReplayReply, item: &[u8]) -> Stri
     }
     let turn = found.entries.iter().find(|entry| entry.turn_id == item);
     let url = match turn.and_then(|entry| entry.scope.as_ref()) {
-        Some(scope) => crate::studio_links::conversation(&cx.base_url, &scope.project, &scope.session_id),
+        Some(scope) => crate::studio_links::conversation(&cx.base_url, &scope.project, &scope.session_id, &id(item)),
         None => crate::studio_links::memory(&cx.base_url, &id(item)),
     };
     format!("\nLink: {url}")

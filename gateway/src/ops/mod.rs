@@ -23,6 +23,7 @@ mod authors;
 mod canonicalize_node;
 mod change_scope;
 mod clear;
+mod convert_document;
 mod convert_file;
 mod curation;
 mod decompose_and_store;

@@ -60,6 +60,8 @@ pub(crate) struct Done {
     pub(crate) dangling_dropped: u64,
     pub(crate) losses: Vec<Loss>,
     pub(crate) loss_count: u64,
+    /// The shared projects that the file names.
+    pub(crate) projects: Vec<String>,
     pub(crate) reply: ImportReply,
 }
 
@@ -100,6 +102,8 @@ impl FileFormat {
 
 /// Without personal projects and end users. Their names go to the node in one message.
 const FILE_PROJECTS_MAX: usize = 50_000;
+/// Of those, in a report.
+const NAMED_PROJECTS_MAX: usize = 1_000;
 
 /// What was found out about a file before anything is sent.
 struct Verified {
@@ -169,9 +173,19 @@ pub(crate) async fn run(app: &Arc<App>, caller: &Caller, call: &Call, import: &I
             request.set_timeout(left);
             async move { client.import(request).await }
         })
-        .await
-        .map_err(|fault| if is_late(call, &fault) { too_long() } else { fault })?;
+        .await;
+    let mut projects = head.projects;
+    projects.truncate(NAMED_PROJECTS_MAX);
+    let reply = match reply {
+        Err(fault) if is_late(call, &fault) => return Err(too_long()),
+        // The importer is to choose who reads each, and needs their names for that.
+        Err(fault) if fault.code == "repository_not_listed" => {
+            return Err(fault.with_details(&serde_json::json!({"projects": projects})));
+        }
+        reply => reply?,
+    };
     Ok(Done {
+        projects,
         format: format.word(),
         hash_verified: verified.hash_verified,
         dangling_dropped: verified.dangling_dropped.saturating_add(reply.dangling_dropped),

@@ -62,6 +62,7 @@ pub fn options(channel: tonic::transport::Channel) -> GatewayOptions {
         clock: Arc::new(System::new()),
         metrics: None,
         spool_dir: spool_dir(),
+        converter: |_, _, _| unreachable!("no test here uploads a document"),
         drain_time: Duration::from_secs(5),
         leave_time: Duration::ZERO,
         conformance: false,

@@ -48,7 +48,7 @@ fn effect_of(operation: &str) -> Result<Option<Effect>> {
         // An administrator's, which stores no text.
         "withdraw_end_user_note" => return Ok(None),
         // Stores nothing: its result goes to an import or a hand-off.
-        "convert_file" => return Ok(None),
+        "convert_file" | "convert_document" => return Ok(None),
         other => bail!("classify the new write path {other}"),
     }))
 }

@@ -40,7 +40,7 @@ const WRITES: [(&str, &str); 17] = [
 const OTHER_WRITES: &str = "canonicalize_node clear_all clear_project clear_session delete_node resolve_conflict store_edge \
     update_node split_alias update_edge delete_edge upload convert_file sweep_transcripts delete_transcript undo_curation \
     decide_approval restore_trash empty_trash erase_conversation claim_key add_person update_person remove_person delete_user \
-    erase_user change_scope remove_pages";
+    erase_user change_scope remove_pages convert_document";
 /// These read end users without naming them.
 const COVER_END_USERS: &str = "export_context_bundle export_graph_backup export_graph_html export_markdown_vault download_export \
     list_uncurated read_uncurated";

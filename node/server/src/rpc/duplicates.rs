@@ -34,6 +34,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: DuplicatesRequest) -> 
     let scope = wire::scope_of(request.scope)?;
     let project_key = scope.project_key();
     let threshold = request.threshold_thousandths;
+    let only_mergeable = request.only_mergeable;
     if !THRESHOLDS.contains(&threshold) {
         return Err(CallError::invalid(
             "threshold",
@@ -53,6 +54,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: DuplicatesRequest) -> 
         let mut search = Search {
             scope: &scope,
             threshold,
+            only_mergeable,
             now,
             seen: BTreeSet::new(),
             best: BTreeSet::new(),
@@ -64,7 +66,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: DuplicatesRequest) -> 
             rows,
             scope.select(engine, shard, rows, Also::Nothing)?.as_ref(),
             SCANNED_MAX,
-            |memory| memory.state_at(now) == State::Current,
+            |memory| memory.state_at(now) == State::Current && !(only_mergeable && memory.attributes.is_document()),
             |memory| scanned.push(memory),
         );
         let mut awaiting = 0;
@@ -95,6 +97,7 @@ type Ranked = (Reverse<u32>, MemoryId, MemoryId);
 struct Search<'a> {
     scope: &'a Scoped,
     threshold: u32,
+    only_mergeable: bool,
     now: Millis,
     /// At most eight for each memory that was scanned.
     seen: BTreeSet<(MemoryId, MemoryId)>,
@@ -116,6 +119,9 @@ impl Search<'_> {
             let (a, b) = (memory.id.min(other.id), memory.id.max(other.id));
             // The other end may see it a thousandth nearer: the first look counts.
             if !self.seen.insert((a, b)) || is_dismissed(rows, a, b) {
+                continue;
+            }
+            if self.only_mergeable && !is_mergeable(memory, &other) {
                 continue;
             }
             self.best.insert((Reverse(near.similarity_thousandths), a, b));
@@ -157,6 +163,12 @@ impl Search<'_> {
         pairs.sort_by_key(|pair| !pair.blocked_by.is_empty());
         pairs
     }
+}
+
+/// A merge would take a section from its page, and Wednesday's report is no duplicate of Thursday's.
+fn is_mergeable(note: &Memory, other: &Memory) -> bool {
+    let is_distinct = |gate: &Gate| matches!(gate, Gate::Quantity | Gate::Time);
+    !other.attributes.is_document() && !gates(note, other).iter().any(is_distinct)
 }
 
 /// A `similar_to` link of weight 0 says that the two are not duplicates.

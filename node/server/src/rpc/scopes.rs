@@ -26,6 +26,8 @@ const LISTED_MAX: usize = 1_000;
 /// Most projects and agents that are looked at, and most sessions. Without lookups, the latter are the first by name.
 pub(super) const NAMES_LOOKED_AT_MAX: usize = 100_000;
 const SESSIONS_LOOKED_AT_MAX: usize = 20_000;
+/// A longer session's count includes its deleted turns, because counting would cost too much.
+const COUNTED_TURNS_MAX: u64 = 200;
 /// How far ahead a client's clock may be.
 const CLOCK_SKEW: i64 = 5 * 60 * Millis::SECOND;
 
@@ -240,13 +242,19 @@ fn shown_title(title: String) -> String {
     }
 }
 
-/// The stored title is the start of the first turn, which for a coding client is often a command or a greeting.
+/// The stored title is the start of the first turn, which for a coding client is often a command or a greeting. That turn may also have
+/// been deleted, and the stored count includes deleted turns.
 fn name_the_work(rows: TenantRows<'_>, session: &mut SessionInfo) {
-    if session
+    let project = name_key(&session.project);
+    if session.turns <= COUNTED_TURNS_MAX {
+        session.turns = rows.turns_of_session(&project, &session.session_id, usize::MAX).len() as u64;
+    }
+    let is_coding = session
         .agents
         .iter()
-        .any(|agent| CODING_CLIENTS.contains(&agent.as_str()))
-        && let Some((turn, title)) = title_of(rows, &name_key(&session.project), &session.session_id)
+        .any(|agent| CODING_CLIENTS.contains(&agent.as_str()));
+    if (is_coding || session.title.is_empty())
+        && let Some((turn, title)) = title_of(rows, &project, &session.session_id)
     {
         (session.title, session.title_turn_id) = (title, turn.bytes().to_vec());
     }

@@ -119,6 +119,7 @@ impl Site {
             clock: Arc::clone(clock) as Arc<dyn Clock>,
             metrics: None,
             spool_dir: folder.path().join("uploads"),
+            converter: |_, _, _| unreachable!("no test here uploads a document"),
             drain_time: Duration::ZERO,
             leave_time: Duration::ZERO,
             conformance: false,

@@ -7,8 +7,9 @@ use waggle_domain::base::scope::Scope;
 use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::repositories::THIS_SITE;
-use waggle_domain::graph::attributes::MemoryAttributes;
 use waggle_domain::graph::attributes::facts::LineFacts;
+use waggle_domain::graph::attributes::tags::PINNED;
+use waggle_domain::graph::attributes::{MemoryAttributes, Placement};
 use waggle_domain::graph::memory::{Memory, State, VectorDraft};
 use waggle_domain::state::command::NewMemory;
 use waggle_domain::state::tables::Form;
@@ -50,6 +51,9 @@ impl Draft {
         let (vector, compared) = passages::for_write(call, &request.label, &request.content).await;
         let mut meaning = Meaning::new(&request.label, &request.content, &compared);
         let replaced = supersede::checked(call, &scope, &request.supersedes, &mut meaning).await?;
+        if has_pin(call, replaced.clone()).await? {
+            request.tags.push(PINNED.to_owned());
+        }
         let may_follow_prompt = request.is_stated && lines::may_have_turns(call, &scope).await?;
         let (given, attributes) = take_memory(call, &scope, kind, may_follow_prompt, request).await?;
         let memory = plan::given(given, &call.principal.0, now, vector);
@@ -69,6 +73,18 @@ impl Draft {
             now,
         })
     }
+}
+
+/// Whoever replaces a pinned rule changes its words, and has not chosen to let agents change it.
+async fn has_pin(call: &Call, replaced: Vec<MemoryId>) -> Result<bool, CallError> {
+    if replaced.is_empty() {
+        return Ok(false);
+    }
+    call.read_few(move |_, rows| {
+        let mut memories = replaced.iter().filter_map(|id| rows.memory(*id));
+        Ok(memories.any(|memory| memory.attributes.placement() == Placement::Pinned))
+    })
+    .await
 }
 
 /// A model may repeat a note that was stored without a project, and must then find that one.
