@@ -8,7 +8,6 @@ const result = await build({
         studio: "src/studio.tsx",
         admin: "src/admin.tsx",
         relay: "src/auth/relay.ts",
-        word: "src/documents/word.ts",
         pdf: "src/documents/pdf.ts",
         "mcp-app": "src/mcp-app.tsx",
         style: "src/styles/index.css",

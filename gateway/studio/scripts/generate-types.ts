@@ -10,7 +10,7 @@ const OUTPUTS = {
       list_context_scopes memory_capabilities memory_replay query_graph resolve_conflict store_edge store_node
       get_node get_edge list_graph list_turns import_file list_tenants list_keys create_key get_cluster list_sites
       list_conditions list_approvals get_approval decide_approval list_audit_events read_audit_chain
-      convert_file handoff name_authors prime_context get_page recall_for_prompt
+      convert_document convert_file handoff name_authors prime_context get_page recall_for_prompt
       get_me claim_key list_people add_person update_person remove_person get_usage list_names
       list_trash restore_trash empty_trash list_grants end_grant get_team invite erase show_recalled
       list_end_user_notes timeline list_busiest list_own_projects list_projects set_project_members

@@ -35,6 +35,7 @@ import { initTheme } from "./ui/theme.ts";
 import { Toast, type Notice } from "./ui/Toast.tsx";
 import { setShownNames } from "./ui/format.ts";
 import { WorkspaceContext } from "./workspace.ts";
+import { forgetAuthors } from "./ui/Author.tsx";
 
 const PAGES = [
     { id: "home", title: "Home" },
@@ -69,13 +70,20 @@ async function identify() {
             "This credential lacks graph:read. To manage keys or the cluster, open /studio on the admin listener.",
         );
     }
-    return identity;
+    return { ...identity, person: (await loadMe()).person };
 }
+
+type Identity = Awaited<ReturnType<typeof identify>>;
+
+const personOf = ({ tenant_id, author, person }: Identity) => ({
+    id: `${tenant_id}/${person?.id ?? author}`,
+    name: person?.name ?? author,
+});
 
 const loadMe = () => request<Schemas["Me"]>("GET", "api/me");
 const loadStats = () => tool("get_stats", {});
 
-function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof identify>>; signOut: () => void }) {
+function Studio({ identity, signOut }: { identity: Identity; signOut: () => void }) {
     const route = useRoute();
     const project = projectOf(route);
     const authorFilter = route.person ?? "";
@@ -94,12 +102,13 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
     const people = useLoad(
         useCallback(async () => (isFirst ? (await loadPeople()).people : undefined), [isFirst]),
     ).data;
-    // A service's key may be made before the first visit, so only other people mean a restore.
+    // A service's key may be made before the first visit, and colleagues after it. Only earlier people mean a restore.
     const colleagues = people?.filter(
         ({ id, kind, removed_at }) => id !== me?.person?.id && kind === "person" && !removed_at,
     );
-    const start =
-        isFirst && colleagues && (colleagues.length > 0 ? "restored" : team.repositories.length === 0 && "setup");
+    const ownStart = people?.find(({ id }) => id === me?.person?.id)?.created_at ?? "";
+    const isRestored = colleagues?.some(({ created_at }) => created_at < ownStart);
+    const start = isFirst && colleagues && (isRestored ? "restored" : team.repositories.length === 0 && "setup");
     useEffect(() => {
         if (start && !route.page) navigate({ page: start });
     }, [start, route.page]);
@@ -119,6 +128,7 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
     const workspace = useMemo(() => {
         const changed = (message: string, undo?: Notice["undo"]) => {
             setToast({ message, undo });
+            forgetAuthors();
             setRevision((count) => count + 1);
         };
         const canApprove = canWrite && identity.scopes.includes("admin:write");
@@ -128,6 +138,7 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
             canApprove,
             team,
             own: me?.person,
+            listed: me?.personal_project ? me.repositories : undefined,
             projects: projects ?? [],
             project,
             authorFilter,
@@ -182,8 +193,8 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
                 {page === "home" && <Home {...waiting} />}
                 {isProject && <Project key={project} route={route} managed={projects ? managed : []} />}
                 {page === "activity" && <Activity key={project} route={route} />}
-                {page === "search" && <Search query={route.q ?? ""} />}
-                {page === "setup" && me?.person && <Setup own={me.person} />}
+                {page === "search" && <Search route={route} />}
+                {page === "setup" && me?.person && <Setup own={me.person} managed={managed} />}
                 {page === "restored" && me?.person && <Restored own={me.person} />}
                 {page === "graph" && <Explore route={route} />}
                 {page === "inbox" && <Inbox key={project} approvals={approvals} />}
@@ -212,7 +223,7 @@ render(
         purpose="See and correct what your agents remember."
         hint="The key is kept in this tab until you close it. Other tabs may ask for it again."
         identify={identify}
-        singleSignOn
+        personOf={personOf}
     >
         {(identity, signOut) => <Studio identity={identity} signOut={signOut} />}
     </SignIn>,

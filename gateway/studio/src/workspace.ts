@@ -10,6 +10,8 @@ export interface Workspace {
     team?: Team;
     /** The reader's own person, if the credential has one. */
     own?: PersonName | null;
+    /** The names and patterns of the shared projects, if what the reader stores elsewhere becomes personal. */
+    listed?: string[];
     /** The shared projects that the reader can read. */
     projects: OwnProject[];
     /** Empty for all projects. */

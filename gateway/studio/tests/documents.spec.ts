@@ -28,7 +28,7 @@ test("after a Word file is replaced, agents get only the new text", async ({ pag
         Taxis: "Taxis need a voucher.",
         Forms: markup,
     };
-    expect(requested.join()).not.toMatch(/(word|pdf)\.js/);
+    expect(requested.join()).not.toMatch(/pdf\.js/);
     await upload(page, "Add documents", wordFile("Travel.docx", first));
     await list(page, "Documents").getByRole("link", { name: "Travel.docx" }).click();
     const document = list(page, "Document");
@@ -38,7 +38,7 @@ test("after a Word file is replaced, agents get only the new text", async ({ pag
     await expectAccessible(page);
 
     await upload(page, "Replace", file("Travel.docx", "This is no archive."));
-    await expect(outcomes(page)).toHaveText([/Not stored.*no Word file/]);
+    await expect(outcomes(page)).toHaveText([/Not stored.*is damaged/]);
     expect(await ask(api, "hotel cost")).toContain("120 euros");
 
     for (const [name, limit, gone] of [
@@ -68,6 +68,17 @@ test("after a Word file is replaced, agents get only the new text", async ({ pag
     expect(await ask(api, "hotel cost and meals")).toMatch(/(?=.*175 euros)(?=.*28 euros)/s);
 });
 
+test("a file that is not Unicode is read in the charset that its uploader chooses", async ({ page, api }) => {
+    await signIn(page, api, `#project=${project}`);
+    await upload(page, "Add documents", file("Rates.csv", Buffer.from("Town;Rate\n\xca\xe8\xbf\xe2;90\n", "latin1")));
+    await page.getByLabel("Charset", { exact: true }).selectOption("windows-1251");
+    await expect(page.getByRole("note")).toHaveText("Київ;90");
+    await expectAccessible(page);
+    await button(page, "Read it").click();
+    await expect(outcomes(page)).toHaveText([/Added.*read as windows-1251/]);
+    expect(await ask(api, "rate of the town")).toContain("| Київ | 90 |");
+});
+
 test("every page of a PDF is read, and a scan without text is refused", async ({ page, api }) => {
     await signIn(page, api, `#project=${project}`);
     const picture = (await page.getByRole("heading", { level: 1 }).screenshot()).toString("base64");
@@ -94,7 +105,7 @@ test("every page of a PDF is read, and a scan without text is refused", async ({
 test("a member drops a file, and a reader learns where another is maintained", async ({ page, api, dev, tenant }) => {
     const hana = await createKey(dev, tenant, ["graph:read", "graph:write", "admin:read", "admin:write"], "Hana");
     const files = [{ path: "leave.md", text: "## Sick leave\n\nTell [your manager](roles.md) before ten." }];
-    await hana.call("POST", "/api/sources/import", { project, source: "wiki", files });
+    await hana.call("POST", "/api/sources/import", { project, source: "wiki", files, base_url: "https://wiki.test" });
     await hana.call("POST", "/api/admin/projects/members", { name: project, members: ["Hana"], everybody_reads: true });
     await signIn(page, hana, `#project=${project}`);
     await expect(list(page, "Documents")).toBeVisible();
@@ -114,6 +125,8 @@ test("a member drops a file, and a reader learns where another is maintained", a
     await page.getByRole("link", { name: "Open document" }).first().click();
     await expect(list(page, "Document")).toContainText("Tell your manager before ten.");
     await expect(page.getByText("This page is maintained in “wiki”")).toBeVisible();
+    const original = page.getByRole("link", { name: "Open the original" });
+    await expect(original).toHaveAttribute("href", "https://wiki.test/leave.md");
     await expect(button(page, "Delete")).toBeHidden();
     await page.getByRole("link", { name: "All documents" }).click();
     await expect(list(page, "Documents").getByRole("link")).toHaveCount(2);

@@ -15,14 +15,14 @@ with zipfile.ZipFile(out, "w", zipfile.ZIP_DEFLATED) as archive:
     archive.writestr("word/document.xml", sys.stdin.buffer.read())
 sys.stdout.buffer.write(out.getvalue())`;
 
-const paragraph = (text: string, style = "Normal") =>
-    `<w:p><w:pPr><w:pStyle w:val="${style}"/></w:pPr><w:r><w:t>${text.replaceAll("<", "&lt;")}</w:t></w:r></w:p>`;
+const paragraph = (text: string, properties = "") =>
+    `<w:p><w:pPr>${properties}</w:pPr><w:r><w:t>${text.replaceAll("<", "&lt;")}</w:t></w:r></w:p>`;
 const row = (cells: string[]) => `<w:tr>${cells.map((cell) => `<w:tc>${paragraph(cell)}</w:tc>`).join("")}</w:tr>`;
 
 /** Each heading has a paragraph or a table. */
 export function wordFile(name: string, sections: Record<string, string | string[][]>) {
     const parts = Object.entries(sections).flatMap(([heading, body]) => [
-        paragraph(heading, "Heading2"),
+        paragraph(heading, '<w:outlineLvl w:val="1"/>'),
         typeof body === "string" ? paragraph(body) : `<w:tbl>${body.map(row).join("")}</w:tbl>`,
     ]);
     const namespace = "http://schemas.openxmlformats.org/wordprocessingml/2006/main";

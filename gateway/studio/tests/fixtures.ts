@@ -35,7 +35,7 @@ async function prepare(page: Page, problems: string[]): Promise<void> {
     await page.context().route(/\/studio\/\w+\.(js|css)$/, async (route) => {
         const url = route.request().url();
         // A worker runs under the policy of its own response.
-        const served = /(word|pdf)\.js$/.test(url) ? await fetch(url, { method: "HEAD" }) : undefined;
+        const served = /pdf\.js$/.test(url) ? await fetch(url, { method: "HEAD" }) : undefined;
         const policy = served?.headers.get("content-security-policy");
         await route.fulfill({
             path: `dist/${basename(url)}`,
@@ -118,12 +118,14 @@ export async function signInAtGateway(page: Page, link: string, secret: string):
     await expect(button(page, "Sign out")).toBeVisible();
 }
 
-/** The time of the last sign-out and the mark that makes Studio wait for a click are no secrets, and stay. */
+/** The marks that tabs share about sign-ins and sign-outs are no secrets. */
 export const storedInBrowser = (page: Page) =>
     page.evaluate(() =>
         [sessionStorage, localStorage]
             .flatMap(Object.keys)
-            .filter((key) => !["waggle-signed-out", "waggle-waits"].includes(key)),
+            .filter(
+                (key) => !["waggle-signed-out", "waggle-waits", "waggle-person", "waggle-unconfirmed"].includes(key),
+            ),
     );
 
 export const button = (scope: Page | Locator, name: string) => scope.getByRole("button", { name, exact: true });

@@ -51,7 +51,7 @@ test("an invitation leads to a first call, and a restricted project leaves the c
     const ask = async (query: string) =>
         JSON.stringify(await app.callTool({ name: "query_graph", arguments: { query } }));
     expect(await ask("senior salary band")).toContain("88,000");
-    await expect(connect.getByRole("status")).toContainText(`Connected: ${APP_NAME}.`);
+    await expect(connect.getByRole("status")).toContainText(`Allowed: ${APP_NAME}.`);
     await openPage(page, "payroll");
     await expect(page.getByRole("table", { name: "Notes" })).toContainText("88,000");
     await expect(button(page, "Settings")).toBeHidden();

@@ -36,7 +36,7 @@ test("one sign-in serves all tabs, ends in all, and does not outlast them", asyn
         return tab;
     };
     await signIn(page, api);
-    expect(await page.context().storageState({ indexedDB: true })).toEqual({ cookies: [], origins: [] });
+    expect(JSON.stringify(await page.context().storageState({ indexedDB: true }))).not.toContain(api.key);
     const away = await newTab();
     await expect(button(away, "Sign out")).toBeVisible();
     await away.goto(`${api.url}/studio/licenses.txt`);

@@ -250,8 +250,8 @@ test("a lead sets up a team and does the daily jobs", async ({ page, otherDevice
             await button(dialog, "Promote").click();
             await expect(page.getByRole("row", { name: "Cy" })).toContainText("administrator");
             await inspect(page, "people");
-            await button(colleague, "Sign out").click();
-            await button(colleague, "Continue with Waggle sign-in").click();
+            await colleague.evaluate(() => sessionStorage.clear());
+            await colleague.reload();
             await button(colleague, "Allow").click();
             await expect(colleague.getByRole("link", { name: "People" })).toBeVisible();
             await button(page, "Remove Ben").click();

@@ -53,36 +53,6 @@ test("a link opens its note at once in a known browser", async ({ page, otherDev
     expect(otherDevice.url()).toBe(link);
 });
 
-test("after Sign out, Studio waits for a click, and the gateway names the person", async ({
-    page,
-    api,
-    dev,
-    tenant,
-}) => {
-    const id = await api.store("Globex gets a discount.", { project });
-    await joinAsMaria(page, dev, tenant);
-    await button(page, "Sign out").click();
-    await page.goto("about:blank");
-    const requested: string[] = [];
-    page.on("request", (request) => requested.push(request.url()));
-    await page.goto(`${dev.url}/studio/#memory=${id}`);
-    const proceed = button(page, "Continue with Waggle sign-in");
-    await expect(proceed).toBeVisible();
-    expect(requested.join()).not.toContain("/oauth/authorize");
-    await proceed.click();
-    await expect(page.getByText("You are Maria")).toBeVisible();
-
-    // Somebody else sees her name and leaves. Their next visit must not open as Maria.
-    await button(page, "Deny").click();
-    await expect(page.getByRole("alert")).toContainText("access denied");
-    await page.goto("about:blank");
-    await page.goto(`${dev.url}/studio/#memory=${id}`);
-    await proceed.click();
-    await button(page, "Allow").click();
-    await expect(noteText(page)).toHaveText("Globex gets a discount.");
-    expect(await page.evaluate(() => localStorage.getItem("waggle-waits"))).toBeNull();
-});
-
 test("an unsaved edit survives the end of a sign-in", async ({ page, api, dev, tenant }) => {
     const id = await api.store("The pilot starts in May.", { project });
     await joinAsMaria(page, dev, tenant);

@@ -1,8 +1,9 @@
 import { useState } from "preact/hooks";
 import { request } from "../api/client.ts";
-import type { Schemas } from "../api/types.ts";
+import type { Key, Schemas } from "../api/types.ts";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { Checkbox, TextField } from "../ui/fields.tsx";
+import { keyOf } from "../ui/format.ts";
 import { NewKey } from "../ui/Secret.tsx";
 
 const SCOPES = {
@@ -14,11 +15,12 @@ const SCOPES = {
 
 interface Props {
     tenants: string[];
+    keys: Key[];
     onCreated: () => void;
     onClose: () => void;
 }
 
-export function CreateKey({ tenants, onCreated, onClose }: Props) {
+export function CreateKey({ tenants, keys, onCreated, onClose }: Props) {
     const [name, setName] = useState("");
     const [tenant, setTenant] = useState(tenants.find((id) => id !== "system") ?? "");
     const [days, setDays] = useState("90");
@@ -27,11 +29,21 @@ export function CreateKey({ tenants, onCreated, onClose }: Props) {
     const [service, setService] = useState(false);
     const [secret, setSecret] = useState("");
     if (secret) return <NewKey secret={secret} onClose={onClose} />;
+    const isNamesake = (key: Key) =>
+        key.tenant_id === tenant.trim() && !key.revoked_at && keyOf(key.person?.name ?? "") === keyOf(name);
+    const owner = keys.find(isNamesake)?.person;
 
     const create = async () => {
         if (!scopes.length) throw new Error("Choose at least one scope.");
         const permissions = rules.match(/[^\s,]+/g) ?? undefined;
-        const body = { name, service, tenant_id: tenant.trim(), scopes, permissions, expires_in_days: Number(days) };
+        const body = {
+            name,
+            ...(owner ? { person: owner.id } : { service }),
+            tenant_id: tenant.trim(),
+            scopes,
+            permissions,
+            expires_in_days: Number(days),
+        };
         setSecret((await request<Schemas["CreatedKey"]>("POST", "api/admin/keys", { body })).key);
         onCreated();
     };
@@ -39,7 +51,11 @@ export function CreateKey({ tenants, onCreated, onClose }: Props) {
         <FormDialog title="New key" submit="Create key" onSubmit={create} onClose={onClose}>
             <TextField
                 label="Name"
-                hint="Whom the key is for. A person or service of this name is created with it."
+                hint={
+                    owner
+                        ? `It becomes a further key of ${owner.name}, and reads their personal memory.`
+                        : "Whom the key is for. A person or service of this name is created with it."
+                }
                 value={name}
                 onChange={setName}
                 required

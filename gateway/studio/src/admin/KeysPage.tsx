@@ -12,7 +12,7 @@ import { CreateKey } from "./CreateKey.tsx";
 const ROWS_MAX = 200;
 const PAGES_MAX = 10;
 
-async function loadKeys() {
+export async function loadKeys() {
     const pages = await fetchPages(PAGES_MAX, async (after) => {
         const page = await request<Schemas["KeyPage"]>("GET", "api/admin/keys", { query: { after } });
         return { ...page, next_cursor: page.next };
@@ -37,6 +37,10 @@ export function KeysPage({ tenants }: { tenants: string[] }) {
                 .includes(filter.trim().toLowerCase()),
         )
         .sort((a, b) => b.created_at.localeCompare(a.created_at));
+
+    const operators = loaded.data?.keys.filter((key) => key.tenant_id === "system" && statusOf(key) === "active");
+    // Nobody could make another.
+    const isLastOperator = (key: Key) => operators?.length === 1 && operators[0] === key;
 
     const revoke = async (key: Key) => {
         await request("DELETE", `api/admin/keys/${encodeURIComponent(key.key_id)}`);
@@ -82,7 +86,11 @@ export function KeysPage({ tenants }: { tenants: string[] }) {
                                 ]}
                             >
                                 {matching.slice(0, ROWS_MAX).map((key) => (
-                                    <KeyRow key={key.key_id} apiKey={key} onRevoke={() => setRevoking(key)} />
+                                    <KeyRow
+                                        key={key.key_id}
+                                        apiKey={key}
+                                        onRevoke={isLastOperator(key) ? undefined : () => setRevoking(key)}
+                                    />
                                 ))}
                             </Table>
                         )}
@@ -95,7 +103,14 @@ export function KeysPage({ tenants }: { tenants: string[] }) {
                     </>
                 )}
             </Await>
-            {creating && <CreateKey tenants={tenants} onCreated={loaded.reload} onClose={() => setCreating(false)} />}
+            {creating && (
+                <CreateKey
+                    tenants={tenants}
+                    keys={loaded.data?.keys ?? []}
+                    onCreated={loaded.reload}
+                    onClose={() => setCreating(false)}
+                />
+            )}
             {revoking && (
                 <FormDialog
                     title="Revoke this key?"
@@ -114,7 +129,7 @@ export function KeysPage({ tenants }: { tenants: string[] }) {
     );
 }
 
-function KeyRow({ apiKey: key, onRevoke }: { apiKey: Key; onRevoke: () => void }) {
+function KeyRow({ apiKey: key, onRevoke }: { apiKey: Key; onRevoke?: () => void }) {
     const status = statusOf(key);
     return (
         <tr>
@@ -137,7 +152,7 @@ function KeyRow({ apiKey: key, onRevoke }: { apiKey: Key; onRevoke: () => void }
                 <span class={status === "active" ? "badge good" : "badge"}>{status}</span>
             </td>
             <td>
-                {status === "active" && (
+                {status === "active" && onRevoke && (
                     <button type="button" class="danger" onClick={onRevoke}>
                         Revoke
                     </button>

@@ -12,6 +12,7 @@ export class ApiError extends Error {
         readonly status: number,
         readonly code?: string,
         readonly field?: string | null,
+        readonly details?: object,
     ) {
         super(message);
     }
@@ -84,6 +85,7 @@ async function errorOf(response: Response): Promise<ApiError> {
         response.status,
         fault.error_code,
         fault.field,
+        fault.details,
     );
 }
 

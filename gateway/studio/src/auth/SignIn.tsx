@@ -6,6 +6,16 @@ import { useAction, useLoad } from "../ui/async.ts";
 import { TextField } from "../ui/fields.tsx";
 import { ErrorNotice, Spinner } from "../ui/states.tsx";
 import {
+    confirmSignOut,
+    describeBrowser,
+    personBefore,
+    signOutOfGateway,
+    signOutOfTabs,
+    type Described,
+    type Person,
+} from "./browser.ts";
+import {
+    acceptInvitation,
     findProvider,
     finishSignIn,
     isGateway,
@@ -15,6 +25,7 @@ import {
     takeReason,
     waitForClick,
 } from "./oidc.ts";
+import { AskToSignOut, AskToSwitch, type Switch } from "./questions.tsx";
 import { Session } from "./session.ts";
 
 interface Props<T> {
@@ -22,8 +33,8 @@ interface Props<T> {
     hint: string;
     /** Makes an authenticated request, and fails if the credential is of no use here. */
     identify: () => Promise<T>;
-    /** Offers the gateway's sign-in, and shares any credential with the other tabs. */
-    singleSignOn?: boolean;
+    /** With it, the page offers the gateway's sign-in, shares any credential with the other tabs, and is one person at a time. */
+    personOf?: (identity: T) => Person;
     children: (identity: T, signOut: () => void) => ComponentChildren;
 }
 
@@ -34,23 +45,12 @@ function takeInvitation(): string | undefined {
     return invitation;
 }
 
-async function accept(invitation: string): Promise<void> {
-    const provider = await findProvider();
-    if (!provider || !isGateway(provider)) throw new Error("This gateway takes no invitations.");
-    await startSignIn(provider, invitation);
-}
-
-function Invitation({ invitation }: { invitation: string }) {
+function Invitation({ accept }: { accept: () => Promise<void> }) {
     const action = useAction();
     return (
         <>
             <p>You are invited. The invitation works once, so accept it in the browser that you normally use.</p>
-            <button
-                type="button"
-                class="primary"
-                aria-disabled={action.busy}
-                onClick={() => action.run(() => accept(invitation))}
-            >
+            <button type="button" class="primary" aria-disabled={action.busy} onClick={() => action.run(accept)}>
                 Accept the invitation
             </button>
             <ErrorNotice error={action.error} />
@@ -60,11 +60,16 @@ function Invitation({ invitation }: { invitation: string }) {
 }
 
 /** Shows its children once the gateway has accepted a credential. */
-export function SignIn<T>({ purpose, hint, identify, singleSignOn, children }: Props<T>) {
+export function SignIn<T>({ purpose, hint, identify, personOf, children }: Props<T>) {
+    const singleSignOn = !!personOf;
+    const [question, setQuestion] = useState<Switch>();
+    const [isLeaving, setLeaving] = useState(false);
+    /** Whether the gateway knows this browser by a cookie. */
+    const hasCookie = useRef(false);
     const [state, setState] = useState<{ identity?: T; error?: unknown; restoring?: boolean }>({ restoring: true });
 
     const [invitation, setInvitation] = useState(takeInvitation);
-    const [mayLeave] = useState(!!singleSignOn && !invitation);
+    const [mayLeave] = useState(singleSignOn && !invitation);
     useEffect(() => {
         const look = () => setInvitation((known) => takeInvitation() ?? known);
         addEventListener("hashchange", look);
@@ -86,23 +91,56 @@ export function SignIn<T>({ purpose, hint, identify, singleSignOn, children }: P
                 signOut(new Error(why));
                 if (next.isGrant) void signInUnasked(why);
             };
+            const drop = () => {
+                signOut();
+                // The tab that signed out could end only its own grant.
+                next.revoke().catch(() => undefined);
+            };
             try {
                 if (!/^[!-~]+$/.test(await next.token()))
                     throw new Error("An API key has no spaces or special characters.");
                 setCredential(next);
                 const identity = await identify();
-                next.onRejected = () => end("Your credential has expired or was revoked. Sign in again.");
-                next.keep();
-                noteSignedIn();
-                setState({ identity });
-                if (singleSignOn) next.share(signOut);
+                const person = personOf?.(identity);
+                // A reload must work while the gateway cannot tell, because it signs nobody new in.
+                const unknown = (error: unknown) => {
+                    if (next.isNew) throw error;
+                    return {};
+                };
+                const described: Described = person ? await describeBrowser().catch(unknown) : {};
+                const enter = () => {
+                    next.onRejected = () => end("Your credential has expired or was revoked. Sign in again.");
+                    next.begin(person?.id ?? "");
+                    next.keep();
+                    noteSignedIn();
+                    setState({ identity });
+                    if (person) next.share(person, drop);
+                };
+                const earlier = person && (await personBefore(person, described));
+                hasCookie.current = !!person && described.occupant?.id === person.id;
+                if (!earlier) enter();
+                // Somebody else has signed in on one of the gateway's own pages meanwhile.
+                else if (!next.isNew) drop();
+                else {
+                    const go = async () => {
+                        await signOutOfGateway(earlier);
+                        // A provider still knows the earlier person, so the next visit must not open by itself.
+                        if (!next.isGrant) waitForClick();
+                        signOutOfTabs();
+                        setQuestion(undefined);
+                        enter();
+                    };
+                    const stay = () => void next.revoke().finally(() => location.reload());
+                    setState({});
+                    setQuestion({ earlier, next: person, go, stay });
+                }
             } catch (error) {
                 setCredential(undefined);
                 if (hasStatus(error, 401)) end("The credential is invalid, expired or revoked.");
                 else setState({ error });
             }
         },
-        [identify, signOut, singleSignOn],
+        [identify, signOut, personOf],
     );
 
     useEffect(() => {
@@ -129,14 +167,64 @@ export function SignIn<T>({ purpose, hint, identify, singleSignOn, children }: P
         return () => removeEventListener("pageshow", show);
     }, []);
 
+    const own = state.identity === undefined ? undefined : personOf?.(state.identity);
+    const ownId = own?.id;
+    // On the gateway's own pages, somebody may have signed in while this tab was in the background.
+    useEffect(() => {
+        const follow = ({ occupant }: Described) => {
+            hasCookie.current = !!occupant;
+            if (!ownId || !occupant || occupant.id === ownId) return;
+            signOutOfTabs();
+            signOut();
+            session.current?.revoke().catch(() => undefined);
+        };
+        const look = () => {
+            if (ownId) describeBrowser().then(follow, () => undefined);
+            else confirmSignOut().catch(() => undefined);
+        };
+        const listening = new AbortController();
+        for (const type of ["focus", "online"]) addEventListener(type, look, { signal: listening.signal });
+        if (!ownId) look();
+        return () => listening.abort();
+    }, [ownId, signOut]);
+
     const leave = () => {
+        setLeaving(false);
         waitForClick();
         dropUnsaved();
+        signOutOfTabs();
         signOut();
-        session.current?.revoke().catch((error: unknown) => setState((now) => ({ ...now, error })));
+        Promise.all([own && signOutOfGateway(own), session.current?.revoke()]).catch(() => {
+            const error = new Error(
+                "You are signed out here, but the gateway did not confirm it. Keep this page open until you are online.",
+            );
+            setState((now) => ({ ...now, error }));
+        });
+    };
+    const askAndLeave = () => {
+        const decide = ({ occupant }: Described) =>
+            occupant?.id === ownId && occupant?.is_only_browser ? setLeaving(true) : leave();
+        // Without the gateway's answer, this may be the only browser.
+        if (hasCookie.current) describeBrowser().then(decide, () => setLeaving(true));
+        else leave();
+    };
+    const accept = async (given: string) => {
+        const described = await describeBrowser(given);
+        const next = described.invited;
+        const earlier = next && (await personBefore(next, described));
+        if (!earlier) return acceptInvitation(given, false);
+        // The invitation has left the address, so the page opens as it would have without.
+        setQuestion({ earlier, next, go: () => acceptInvitation(given, true), stay: () => location.reload() });
     };
 
-    if (state.identity !== undefined && !invitation) return <>{children(state.identity, leave)}</>;
+    if (state.identity !== undefined && !invitation) {
+        return (
+            <>
+                {children(state.identity, askAndLeave)}
+                {isLeaving && <AskToSignOut leave={leave} onClose={() => setLeaving(false)} />}
+            </>
+        );
+    }
     return (
         <main class="sign-in">
             {state.restoring ? (
@@ -149,9 +237,9 @@ export function SignIn<T>({ purpose, hint, identify, singleSignOn, children }: P
                         <p class="muted">{purpose}</p>
                     </div>
                     <ErrorNotice error={state.error} />
-                    {invitation ? (
-                        <Invitation invitation={invitation} />
-                    ) : (
+                    {question && <AskToSwitch {...question} />}
+                    {!question && invitation && <Invitation accept={() => accept(invitation)} />}
+                    {!question && !invitation && (
                         <>
                             {singleSignOn && <SingleSignOn />}
                             <KeyForm

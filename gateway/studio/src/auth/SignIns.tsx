@@ -2,12 +2,11 @@ import { useState } from "preact/hooks";
 import { BASE, request } from "../api/client.ts";
 import { useLoad } from "../ui/async.ts";
 import { FormDialog } from "../ui/Dialog.tsx";
-import { TextField } from "../ui/fields.tsx";
 import { formatDate, formatTime } from "../ui/format.ts";
-import { Copyable } from "../ui/Secret.tsx";
 import { Await, Empty } from "../ui/states.tsx";
 import { Table } from "../ui/Table.tsx";
 import { useWorkspace } from "../workspace.ts";
+import { AddDevice } from "./AddDevice.tsx";
 import { loadGrants, type Grant } from "./grants.ts";
 
 const RIGHTS: Record<string, string> = {
@@ -17,29 +16,11 @@ const RIGHTS: Record<string, string> = {
     "admin:write": "administer",
 };
 
-/** The gateway's own page takes the approval, because only it knows this browser's cookie. */
-function AddDevice({ onClose }: { onClose: () => void }) {
-    const [code, setCode] = useState("");
-    const approve = () => {
-        location.assign(new URL(`oauth/activate?${new URLSearchParams({ user_code: code }).toString()}`, BASE));
-        return Promise.resolve();
-    };
-    return (
-        <FormDialog title="Add a device" submit="Continue" onSubmit={approve} onClose={onClose}>
-            <p>
-                On your phone or other computer, open this address. Choose Continue with Waggle sign-in, and then Get a
-                code. If your company signs in with work accounts, use yours there, and you need no code.
-            </p>
-            <Copyable text={new URL("studio/", BASE).href} />
-            <TextField
-                label="Code"
-                hint="Enter only a code that your own device shows. Whoever sent you one could act as you."
-                value={code}
-                onChange={setCode}
-                required
-            />
-        </FormDialog>
-    );
+/** A browser and its tabs are one sign-in. */
+function withoutTabs(grants: Grant[]): Grant[] {
+    const current = grants.find((grant) => grant.current)?.browser;
+    const listed = grants.filter(({ browser }) => !grants.some(({ id }) => id === browser));
+    return listed.map((grant) => (grant.id === current ? { ...grant, current: true } : grant));
 }
 
 export function SignIns({ signOut }: { signOut: () => void }) {
@@ -75,7 +56,7 @@ export function SignIns({ signOut }: { signOut: () => void }) {
                             label="Sign-ins"
                             columns={["Application", "May", "Allowed", "Last renewed", "Expires", "Actions"]}
                         >
-                            {grants.map((grant) => (
+                            {withoutTabs(grants).map((grant) => (
                                 <GrantRow key={grant.id} grant={grant} onEnd={() => setEnding(grant)} />
                             ))}
                         </Table>
@@ -100,14 +81,14 @@ export function SignIns({ signOut }: { signOut: () => void }) {
                     {ending.current && <p>This tab uses it, so you will be signed out.</p>}
                     {!ending.current && ending.redirect_uri === new URL("studio/", BASE).href && (
                         <p>
-                            Studio signs in again by itself in a browser that still knows you. For a lost or shared
-                            device, also end that browser’s sign-in here, or its session at your identity provider.
+                            If your company signs in with work accounts, also end that device’s session there. Otherwise
+                            Studio signs in again by itself.
                         </p>
                     )}
                     {!ending.client_id && (
                         <p>
-                            That browser then needs another device’s approval or a new invitation to sign in. Other apps
-                            that it has allowed stay in this list until you end them.
+                            Its tabs are signed out. That browser then needs another device’s approval or a new
+                            invitation to sign in. Other apps that it has allowed stay in this list until you end them.
                         </p>
                     )}
                 </FormDialog>
@@ -126,7 +107,7 @@ function GrantRow({ grant, onEnd }: { grant: Grant; onEnd: () => void }) {
                         {grant.redirect_uri ||
                             (grant.client_id ? "Signed in with a device code" : "It can allow other applications")}
                     </small>
-                    {grant.current && <span class="badge good">this tab</span>}
+                    {grant.current && <span class="badge good">{grant.client_id ? "this tab" : "this browser"}</span>}
                 </span>
             </th>
             <td>

@@ -2,6 +2,7 @@
 import * as oauth from "oauth4webapi";
 import { BASE, hasStatus, reach, request } from "../api/client.ts";
 import { words } from "../ui/format.ts";
+import { confirmSignOut, signOutOfTabs } from "./browser.ts";
 
 export interface Provider {
     issuer: string;
@@ -89,12 +90,22 @@ export async function signInUnasked(reason?: string): Promise<boolean> {
     }
 }
 
-/** With an invitation, this page fills in the gateway's form itself. */
-export async function startSignIn(provider: Provider, invitation?: string): Promise<void> {
-    // After a sign-out, somebody else may be at this browser. The gateway's page names the person, and lets another sign in.
-    const showsPage = invitation ?? (isGateway(provider) && localStorage.getItem(WAITS_KEY));
-    const url = await authorizationUrl(provider, showsPage ? "consent" : undefined);
-    location.assign(invitation ? await consent(url, invitation) : url);
+export async function startSignIn(provider: Provider): Promise<void> {
+    await confirmSignOut();
+    // After a sign-out, somebody else may be at this browser. The gateway asks its provider for a new login at `consent`.
+    let prompt = isGateway(provider) ? "consent" : "login";
+    // Google lacks the standard's value.
+    if (provider.issuer === "https://accounts.google.com") prompt = "select_account";
+    location.assign(await authorizationUrl(provider, localStorage.getItem(WAITS_KEY) ? prompt : undefined));
+}
+
+/** This page fills in the gateway's form itself. With `switches`, the person has agreed to end somebody else's sign-in. */
+export async function acceptInvitation(invitation: string, switches: boolean): Promise<void> {
+    const provider = await findProvider();
+    if (!provider || !isGateway(provider)) throw new Error("This gateway takes no invitations.");
+    const back = await consent(await authorizationUrl(provider, "consent"), invitation, switches);
+    if (switches) signOutOfTabs();
+    location.assign(back);
 }
 
 async function authorizationUrl(provider: Provider, prompt?: string): Promise<URL> {
@@ -132,10 +143,10 @@ async function authorizationUrl(provider: Provider, prompt?: string): Promise<UR
 }
 
 /** Returns the address to which the gateway sends the browser back. */
-async function consent(url: URL, secret: string): Promise<string> {
+async function consent(url: URL, secret: string, switches: boolean): Promise<string> {
     const form = await (await reach(url, {})).text();
     const [, sealed = ""] = /name="request" value="([^"]*)"/.exec(form) ?? [];
-    const body = new URLSearchParams({ request: sealed, secret });
+    const body = new URLSearchParams({ request: sealed, secret, switch: switches ? "true" : "" });
     const response = await reach(new URL("oauth/consent", BASE), { method: "POST", body });
     if (response.redirected) return response.url;
     throw new Error(

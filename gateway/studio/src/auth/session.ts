@@ -1,14 +1,7 @@
 // The tab's credential. It is in session storage, so that it survives a reload but not the tab.
+import { beginSignIn, isCurrent, occupy, type Person } from "./browser.ts";
 import { renewTokens, revokeGrant, type Tokens } from "./oidc.ts";
-import {
-    announceRenewal,
-    answerNewTabs,
-    askOtherTabs,
-    hearRenewals,
-    isSignedOut,
-    signOutEverywhere,
-    watchSignOut,
-} from "./tabs.ts";
+import { announceRenewal, answerNewTabs, askOtherTabs, hearRenewals } from "./tabs.ts";
 
 const ACCESS_KEY = "waggle-credential";
 const RENEWAL_KEY = "waggle-renewal";
@@ -32,7 +25,8 @@ export class Session {
 
     constructor(
         private tokens: Tokens,
-        private readonly id = crypto.getRandomValues(new Uint32Array(2)).join("-"),
+        /** The name of its sign-in. A credential that was just entered or issued has none yet. */
+        private id = "",
         private readonly mayStore = true,
     ) {}
 
@@ -49,7 +43,7 @@ export class Session {
             { access, renewal: renewal ?? undefined },
             sessionStorage.getItem(ID_KEY) ?? undefined,
         );
-        if (!isSignedOut(session.id)) return session.keep();
+        if (isCurrent(session.id)) return session.keep();
         session.forget();
         return undefined;
     }
@@ -58,6 +52,14 @@ export class Session {
         const offered = await askOtherTabs();
         // A page that this tab showed before shares its session storage, and Back would return to it.
         return offered && new Session(offered.tokens, offered.id, history.length === 1).keep();
+    }
+
+    get isNew(): boolean {
+        return !this.id;
+    }
+
+    begin(person: string): void {
+        this.id ||= beginSignIn(person);
     }
 
     keep(): this {
@@ -80,9 +82,9 @@ export class Session {
     }
 
     /** Gives the credential to new tabs, once the gateway has accepted it. */
-    share(onSignedOut: () => void): void {
+    share(person: Person, onSignedOut: () => void): void {
         answerNewTabs(this.listeners.signal, () => ({ id: this.id, tokens: this.tokens }));
-        watchSignOut(this.listeners.signal, this.id, onSignedOut);
+        occupy(this.listeners.signal, this.id, person, onSignedOut);
     }
 
     async token(): Promise<string> {
@@ -132,9 +134,8 @@ export class Session {
         sessionStorage.removeItem(ID_KEY);
     }
 
-    /** Signs the other tabs out, and ends the grant if the gateway issued the token. */
+    /** Ends the grant if the gateway issued the token. */
     async revoke(): Promise<void> {
-        signOutEverywhere(this.id);
         if (this.isGrant) await revokeGrant(this.tokens.access);
     }
 }

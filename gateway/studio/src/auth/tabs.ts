@@ -13,8 +13,6 @@ type Message = { wanted: true } | { offered: SharedSignIn } | { renewed: Tokens 
 const RELAY = "/studio/relay.js";
 const ANSWER_MILLIS = 500;
 const RELAY_MILLIS = 2000;
-const SIGNED_OUT_KEY = "waggle-signed-out";
-const SIGNED_OUT_MAX = 50;
 
 /** Whether no other page can script this one. Browsers offer no test for the opener policy `noopener-allow-popups`. */
 function isIsolated(): boolean {
@@ -94,22 +92,4 @@ export async function hearRenewals(signal: AbortSignal, onRenewed: (tokens: Toke
     if (await startRelay()) return;
     fallback ??= new BroadcastChannel("waggle-renewal");
     fallback.addEventListener("message", ({ data }: MessageEvent<Tokens>) => onRenewed(data), { signal });
-}
-
-const signedOut = () => localStorage.getItem(SIGNED_OUT_KEY)?.split(" ") ?? [];
-
-export const isSignedOut = (id: string) => signedOut().includes(id);
-
-/** The mark is stored, because a tab that the browser has frozen or unloaded hears no message. */
-export function signOutEverywhere(id: string): void {
-    localStorage.setItem(SIGNED_OUT_KEY, [id, ...signedOut()].slice(0, SIGNED_OUT_MAX).join(" "));
-}
-
-export function watchSignOut(signal: AbortSignal, id: string, onSignedOut: () => void): void {
-    const look = () => {
-        if (isSignedOut(id)) onSignedOut();
-    };
-    addEventListener("storage", look, { signal });
-    addEventListener("pageshow", look, { signal });
-    look();
 }

@@ -25,7 +25,7 @@ export function Contents({ route }: { route: Route }) {
     // The list of all kinds has no control for the author, so it must not keep that filter.
     const to = (show: string): Route => ({ ...toPage("contents", project), person: show && authorFilter, show });
     if (route.session) return <OpenChat route={route} back={to(filter)} />;
-    if (route.document) return <DocumentReader source={route.source ?? ""} label={route.document} back={to(filter)} />;
+    if (route.document) return <DocumentReader key={route.document} route={route} back={to(filter)} />;
     const preview = (id: string) => (filter ? undefined : { limit: PREVIEW, all: href(to(id)) });
     const parts: Record<string, ComponentChildren> = {
         documents: <Documents preview={preview("documents")} />,

@@ -11,7 +11,7 @@ import { useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
 import { count, formatNumber, shorten } from "../ui/format.ts";
 import { WithCode } from "../ui/highlight.tsx";
-import { href, toPage } from "../ui/route.ts";
+import { href, toMemory, toPage } from "../ui/route.ts";
 import { Await, ErrorNotice } from "../ui/states.tsx";
 import { useWrite } from "../ui/write.ts";
 import { useWorkspace } from "../workspace.ts";
@@ -46,6 +46,16 @@ function Struck({ text = "" }: { text?: string }) {
     );
 }
 
+function Linked({ note }: { note: Schemas["BriefNode"] }) {
+    return (
+        <p>
+            <a class="title" href={href(toMemory(note.id))}>
+                <WithCode text={shorten(note.content ?? "", 400)} />
+            </a>
+        </p>
+    );
+}
+
 function Item({ change, isLatest }: { change: Change; isLatest: boolean }) {
     const { line, successor, author = "", timestamp } = change;
     const { project, changed } = useWorkspace();
@@ -64,22 +74,13 @@ function Item({ change, isLatest }: { change: Change; isLatest: boolean }) {
                     <span>
                         <Author id={author} /> {verbOf(change, isLatest)} · <Age time={timestamp} />
                     </span>
+                    {!isLatest && <span class="badge">wording of a later edit</span>}
                     {line?.project !== project && (
                         <span class="project">{shortLabelOf(line?.project ?? EVERYWHERE)}</span>
                     )}
                 </span>
-                {hasEnded && successor && (
-                    <p>
-                        <WithCode text={shorten(successor.content ?? "", 400)} />
-                    </p>
-                )}
-                {hasEnded ? (
-                    <Struck text={line.content} />
-                ) : (
-                    <p>
-                        <WithCode text={shorten(line?.content ?? "", 400)} />
-                    </p>
-                )}
+                {hasEnded && successor && <Linked note={successor} />}
+                {hasEnded ? <Struck text={line.content} /> : line && <Linked note={line} />}
                 {hasEnded && canWrite && !successor?.state && (
                     <Decisions items={[{ title: "Restore", onSelect }]} busy={action.busy} />
                 )}
@@ -160,9 +161,15 @@ function withoutRepeats(items: Change[]): Change[] {
         (change) => !change.count && change.successor && latest.get(change.node_id) === change,
     );
     const successors = new Set(replaced.map(({ successor }) => successor?.id));
-    return items.filter((change) => {
+    const shown = items.filter((change) => {
         const hasEnded = change.line?.state === "closed" && latest.get(change.node_id) !== change;
         return !!change.count || !(hasEnded || (change.kind === "node_created" && successors.has(change.node_id)));
+    });
+    // A replaced note's latest change may be somebody's edit, so the successor's writer is named.
+    return shown.map((change) => {
+        const isOrigin = ({ kind, node_id }: Change) => kind === "node_created" && node_id === change.successor?.id;
+        const { author, timestamp } = (replaced.includes(change) && items.find(isOrigin)) || change;
+        return { ...change, author, timestamp };
     });
 }
 

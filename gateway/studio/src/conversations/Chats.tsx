@@ -5,6 +5,7 @@ import { Part, ShowAll, type Preview } from "../browse/Part.tsx";
 import { deleteConversation, deleteTurn, EFFECTS, SitesNote } from "../inspector/DeleteTurns.tsx";
 import { AuthorFilter } from "../people/AuthorFilter.tsx";
 import { isEndUser, shortLabelOf, useMayWrite } from "../project/names.ts";
+import { undoOfBatches } from "../trash/load.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
 import { useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
@@ -14,7 +15,7 @@ import { WithCode } from "../ui/highlight.tsx";
 import { Menu } from "../ui/Menu.tsx";
 import { usePaged } from "../ui/paged.ts";
 import { Pager } from "../ui/Pager.tsx";
-import { href, toConversation } from "../ui/route.ts";
+import { href, navigate, toConversation, useRoute } from "../ui/route.ts";
 import { Await } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { loadChats, type Chat } from "./chats.ts";
@@ -38,6 +39,8 @@ export function Chats({ page, preview }: { page: string; preview?: Preview }) {
     const isListed = (chat: Chat) => page !== "activity" || !!project || !isEndUser(chat.project);
     const matching = loaded.data?.chats.filter((chat) => isListed(chat) && matches(chat)) ?? [];
     const { shown, ...pager } = usePaged(matching, preview?.limit ?? PAGE_SIZE);
+    const { turn } = useRoute();
+    const linked = loaded.data?.chats.find(({ turns }) => turns?.some(({ transcript_id }) => transcript_id === turn));
     const hasFilters = !preview && (!!loaded.data?.chats.length || !!authorFilter);
     const filters = hasFilters && (
         <>
@@ -52,6 +55,7 @@ export function Chats({ page, preview }: { page: string; preview?: Preview }) {
     );
     return (
         <Part title="Chats" actions={filters}>
+            {linked && <Exchange chat={linked} onClose={() => navigate({ turn: "", of: "" })} />}
             <Await value={loaded}>
                 {({ isCut }) => (
                     <>
@@ -85,16 +89,32 @@ export function Chats({ page, preview }: { page: string; preview?: Preview }) {
     );
 }
 
-async function deleteChat({ project, session, turns = [] }: Chat): Promise<void> {
+/** Returns the batches of the trash that an undo restores. */
+async function deleteChat({ project, session, turns = [] }: Chat): Promise<number[]> {
     if (session) await deleteConversation(project, session);
+    const batches = [];
     for (const turn of turns) {
         try {
-            await deleteTurn(turn.transcript_id);
+            batches.push(...(await deleteTurn(turn.transcript_id)));
         } catch (error) {
-            // An earlier attempt may have deleted it.
+            // It may have gone with its message, or in an earlier attempt.
             if (!hasStatus(error, 404)) throw error;
         }
     }
+    return batches;
+}
+
+/** A chat without a session. */
+function Exchange({ chat, onClose }: { chat: Chat; onClose: () => void }) {
+    return (
+        <Dialog title={chat.title} onClose={onClose}>
+            <ol class="conversation" aria-label="Turns" tabIndex={0}>
+                {chat.turns?.map((turn) => (
+                    <Message key={turn.transcript_id} turn={turn} isStart={false} />
+                ))}
+            </ol>
+        </Dialog>
+    );
 }
 
 function Row({ chat, page }: { chat: Chat; page: string }) {
@@ -103,9 +123,9 @@ function Row({ chat, page }: { chat: Chat; page: string }) {
     const [dialog, setDialog] = useState<"read" | "delete">();
     const close = () => setDialog(undefined);
     const remove = async () => {
-        await deleteChat(chat);
+        const batches = await deleteChat(chat);
         close();
-        changed("Deleted the chat.");
+        changed("Deleted the chat.", undoOfBatches(batches, changed));
     };
     return (
         <li>
@@ -130,22 +150,14 @@ function Row({ chat, page }: { chat: Chat; page: string }) {
                 label="Actions for this chat"
                 items={[mayWrite && { title: "Delete", danger: true, onSelect: () => setDialog("delete") }]}
             />
-            {dialog === "read" && (
-                <Dialog title={chat.title} onClose={close}>
-                    <ol class="conversation" aria-label="Turns" tabIndex={0}>
-                        {chat.turns?.map((turn) => (
-                            <Message key={turn.transcript_id} turn={turn} isStart={false} />
-                        ))}
-                    </ol>
-                </Dialog>
-            )}
+            {dialog === "read" && <Exchange chat={chat} onClose={close} />}
             {dialog === "delete" && (
                 <FormDialog title="Delete this chat?" submit="Delete it" danger onSubmit={remove} onClose={close}>
                     <p class="turn text">{chat.title}</p>
                     <p>
                         {chat.session
                             ? EFFECTS.conversation
-                            : "Its messages are deleted. Notes that came from it stay until you delete them under Notes."}
+                            : "Its messages are deleted, with the notes that came only from them."}
                     </p>
                     {chat.session && <SitesNote project={chat.project} session={chat.session} />}
                     <UndoNote projects={[chat.project]} />

@@ -5,12 +5,13 @@ import { loadRecalled, recalledIn } from "../context/load.ts";
 import { deleteConversation, deleteTurn, EFFECTS, SitesNote } from "../inspector/DeleteTurns.tsx";
 import { AddLine } from "../project/AddLine.tsx";
 import { useMayWrite } from "../project/names.ts";
+import { undoOfBatches } from "../trash/load.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
 import { useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { capitalize, formatTime, shorten } from "../ui/format.ts";
-import { Markdown } from "../ui/Markdown.tsx";
+import { StoredText } from "../ui/StoredText.tsx";
 import { Menu } from "../ui/Menu.tsx";
 import { href, navigate, toMemory, type Route } from "../ui/route.ts";
 import { Await, Empty } from "../ui/states.tsx";
@@ -47,10 +48,12 @@ function Reader({ project, session, start, back }: Props) {
     const [deleting, setDeleting] = useState<Turn | "conversation">();
     const what = deleting === "conversation" ? deleting : "turn";
     const remove = async (target: Turn | "conversation") => {
-        await (target === "conversation" ? deleteConversation(project, session) : deleteTurn(target.transcript_id));
+        let batches: number[] = [];
+        if (target === "conversation") await deleteConversation(project, session);
+        else batches = await deleteTurn(target.transcript_id);
         setDeleting(undefined);
         if (target === "conversation") navigate(back);
-        changed(`Deleted the ${what}.`);
+        changed(`Deleted the ${what}.`, undoOfBatches(batches, changed));
     };
     return (
         <Await value={loaded}>
@@ -149,7 +152,7 @@ export function Message({ turn, isStart, onDelete }: { turn: Turn; isStart: bool
                 />
             </div>
             {role === "user" || role === "assistant" ? (
-                <Markdown text={text} />
+                <StoredText text={text} />
             ) : (
                 <details hidden={text === "Activity:"} open={isStart}>
                     <summary>{shorten(text.slice(0, 400), 100)}</summary>

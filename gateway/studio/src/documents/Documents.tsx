@@ -88,7 +88,7 @@ export function Documents({ preview }: { preview?: Preview }) {
                             )}
                             {mayAdd ? (
                                 <p class="muted">
-                                    Drop Word, PDF, CSV, .vtt, Markdown or text files here. A file can replace the
+                                    Drop documents, slides, spreadsheets or PDF files here. A file can replace the
                                     upload that has its name.
                                 </p>
                             ) : (

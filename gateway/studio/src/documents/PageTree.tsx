@@ -7,6 +7,9 @@ import type { Page } from "./api.ts";
 /** A page with the folders that remain on the way to it. */
 type Placed = [string[], Page];
 
+/** The folders that the reader has opened, so that they are still open after a look at a page. */
+const opened = new Set<string>();
+
 interface Props {
     pages: Page[];
     row: (page: Page) => ComponentChildren;
@@ -47,10 +50,17 @@ function Folder({
     row,
     isAlone,
 }: { name: string; placed: Placed[]; isAlone: boolean } & Pick<Props, "row">) {
-    const [isOpen, setOpen] = useState(isAlone);
+    const [rest = [], first] = placed[0] ?? [];
+    const key = JSON.stringify([first?.project, first?.source, first?.path, rest.length]);
+    const [isOpen, setOpen] = useState(isAlone || opened.has(key));
+    const toggle = (open: boolean) => {
+        if (open) opened.add(key);
+        else opened.delete(key);
+        setOpen(open);
+    };
     return (
         <li class="folder">
-            <details open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}>
+            <details open={isOpen} onToggle={(event) => toggle(event.currentTarget.open)}>
                 <summary>
                     {name} <span class="muted">{count(placed.length, "page")}</span>
                 </summary>

@@ -6,8 +6,9 @@ import { capitalize, count } from "../ui/format.ts";
 import { Spinner } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { importedNamesakes, namesakeOf, upload, type Held, type Page } from "./api.ts";
+import { ChooseCharset } from "./ChooseCharset.tsx";
 import { ReleaseHeld } from "./ReleaseHeld.tsx";
-import { ACCEPTED } from "./read.ts";
+import { ACCEPTED, needsCharset } from "./read.ts";
 
 const FILES_MAX = 200;
 
@@ -16,6 +17,7 @@ interface Waiting {
     held: Held;
     file: File;
     replaced?: Page;
+    encoding?: string;
 }
 
 interface Outcome {
@@ -34,6 +36,8 @@ interface Question {
 export interface Uploads {
     /** With `replaced`, the one file takes that page's place. */
     send: (files: File[], replaced?: Page) => void;
+    /** The same after a question, because a drop may have been meant for somewhere else. */
+    drop: (files: File[], replaced: Page) => void;
     /** Asks for the files first. */
     choose: (replaced?: Page) => void;
     /** The hidden input, the progress and the outcomes. */
@@ -57,11 +61,28 @@ export function useUploads(onReplaced?: (path: string) => void): Uploads {
     const [progress, setProgress] = useState("");
     const [question, setQuestion] = useState<Question & { answer: (agrees: boolean) => void }>();
     const [reviewed, setReviewed] = useState<Waiting>();
+    const [undecoded, setUndecoded] = useState<{ file: File; answer: (charset?: string) => void }>();
+    const uploadAsking = async (file: File, replaced?: Page) => {
+        const into = replaced?.project ?? project;
+        try {
+            return { ...(await upload(into, file, { replaced })), encoding: undefined };
+        } catch (error) {
+            if (!needsCharset(error)) throw error;
+            const encoding = await new Promise<string | undefined>((answer) => setUndecoded({ file, answer }));
+            setUndecoded(undefined);
+            if (!encoding) throw error;
+            return { ...(await upload(into, file, { replaced, encoding })), encoding };
+        }
+    };
     const release = async (waiting: Waiting) => {
-        const { file, replaced, held } = waiting;
+        const { file, replaced, held, encoding } = waiting;
         // Unless the stored page has stayed, the first upload has given it the file's name.
         const unreplaced = held.keeps_page ? replaced : undefined;
-        const { notes } = await upload(replaced?.project ?? project, file, unreplaced, true);
+        const { notes } = await upload(replaced?.project ?? project, file, {
+            replaced: unreplaced,
+            release: true,
+            encoding,
+        });
         const outcome = { name: file.name, text: notes.map(capitalize).join(" ") };
         setOutcomes((all) => all.map((one) => (one.waiting === waiting ? outcome : one)));
         setReviewed(undefined);
@@ -75,8 +96,8 @@ export function useUploads(onReplaced?: (path: string) => void): Uploads {
             try {
                 const refusal = refusalOf(file, files, replaced);
                 if (refusal) throw new Error(refusal);
-                const { notes, held } = await upload(replaced?.project ?? project, file, replaced);
-                const waiting = held && { held, file, replaced };
+                const { notes, held, encoding } = await uploadAsking(file, replaced);
+                const waiting = held && { held, file, replaced, encoding };
                 done.push({ name: file.name, text: notes.map(capitalize).join(" "), waiting });
                 if (replaced && !held?.keeps_page) onReplaced?.(file.name.normalize("NFC"));
             } catch (error) {
@@ -131,6 +152,13 @@ export function useUploads(onReplaced?: (path: string) => void): Uploads {
         };
         if (files.length) queue.current = queue.current.then(store);
     };
+    const drop = (files: File[], replaced: Page) => {
+        const names = files.map(({ name }) => name).join(", ");
+        const text = `Agents would get only the text of ${names} in its place.`;
+        void ask({ title: `Replace ${replaced.path}?`, submit: "Replace", text }).then(
+            (agrees) => agrees && send(files, replaced),
+        );
+    };
     const choose = (replaced?: Page) => {
         target.current = replaced;
         input.current?.toggleAttribute("multiple", !replaced);
@@ -181,6 +209,7 @@ export function useUploads(onReplaced?: (path: string) => void): Uploads {
                     <p>{question.text}</p>
                 </FormDialog>
             )}
+            {undecoded && <ChooseCharset {...undecoded} />}
             {reviewed && (
                 <ReleaseHeld
                     name={reviewed.file.name}
@@ -191,5 +220,5 @@ export function useUploads(onReplaced?: (path: string) => void): Uploads {
             )}
         </>
     );
-    return { send, choose, view };
+    return { send, drop, choose, view };
 }

@@ -2,7 +2,7 @@
 import { patiently, request } from "../api/client.ts";
 import type { FullMemory, Schemas } from "../api/types.ts";
 import { EVERYWHERE } from "../context/load.ts";
-import { readerOf, readFile } from "./read.ts";
+import { readFile } from "./read.ts";
 
 /** The source of the files that people drop into Studio. */
 export const UPLOADS = "Uploads";
@@ -56,7 +56,7 @@ export async function loadPages(project: string): Promise<{ pages: Page[]; isCut
 
 export async function loadSections({ project, source, key }: Page) {
     const query = { project, source, page: key };
-    return (await request<Schemas["PageSections"]>("GET", "api/sources/sections", { query })).sections;
+    return request<Schemas["PageSections"]>("GET", "api/sources/sections", { query });
 }
 
 /** The pages that a section with this label can belong to, the longest path first. */
@@ -74,7 +74,7 @@ export async function pageOfSection({ id, label, content, project = "" }: FullMe
         for (const source of [...names.slice(0, SOURCES_MAX), ...(path ? [""] : [])]) {
             const pages = await pagesOf(project || EVERYWHERE, source, source ? path : undefined);
             for (const page of fittingPages(pages, label)) {
-                if ((await loadSections(page)).some((section) => section.id === id)) return page;
+                if ((await loadSections(page)).sections.some((section) => section.id === id)) return page;
             }
         }
     }
@@ -93,17 +93,26 @@ export interface Uploaded {
     held?: Held;
 }
 
-/** Stores a file as the page with its name, or in the place of `replaced`. With `release`, its held text is stored too. */
-export async function upload(project: string, file: File, replaced?: Page, release?: true): Promise<Uploaded> {
+export interface UploadOptions {
+    /** The page whose place the file takes. */
+    replaced?: Page;
+    /** Stores its held text too. */
+    release?: true;
+    encoding?: string;
+}
+
+/** Stores a file as the page with its name. */
+export async function upload(project: string, file: File, options: UploadOptions): Promise<Uploaded> {
+    const { replaced, release, encoding } = options;
     const path = file.name.normalize("NFC");
-    const { text, warnings } = await readFile(file);
+    const { text, warnings, reader } = await readFile(file, { project, source: UPLOADS, encoding });
     const namesake = await namesakeOf(project, path);
     if (replaced && namesake && namesake.key !== replaced.key) {
         throw new Error("Another document here has this name. Rename the file, or replace that one.");
     }
     const renamed = namesake ? undefined : replaced;
     const committed_at = new Date(Math.min(file.lastModified, Date.now())).toISOString();
-    const files = [{ path: namesake?.path ?? path, text, committed_at, reader: readerOf(file), release }];
+    const files = [{ path: namesake?.path ?? path, text, committed_at, reader, release }];
     const body = { project, source: UPLOADS, files, missing: renamed ? [renamed.key] : [] };
     const { pages } = await patiently(() => request<Schemas["PagesImported"]>("POST", "api/sources/import", { body }));
     const [page] = pages;

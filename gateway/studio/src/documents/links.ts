@@ -7,7 +7,7 @@ const withoutEnding = (path: string) =>
         .replace(/\.(md|markdown|mdx|rst|adoc|html?)$/, "")
         .replace(/(^|\/)(index|readme)$|\/$/, "");
 
-function decoded(path: string): string {
+export function decoded(path: string): string {
     try {
         return decodeURIComponent(path);
     } catch {
@@ -18,7 +18,7 @@ function decoded(path: string): string {
 /** `from` is the path of the page that has the link, and `paths` are those of its source. */
 export function linkedPath(address: string, from: string, paths: string[]): string | undefined {
     const base = `https://source.invalid/${from.split("/").map(encodeURIComponent).join("/")}`;
-    if (address.startsWith("#") || !URL.canParse(address, base)) return undefined;
+    if (!URL.canParse(address, base)) return undefined;
     const url = new URL(address, base);
     if (url.hostname !== "source.invalid") return undefined;
     const wanted = decoded(url.pathname.slice(1));

@@ -9,3 +9,13 @@ export const headingsOf = (section?: Labelled) => section?.label.split(" › ").
 
 export const bodyOf = ({ label, content }: Labelled) =>
     content.startsWith(`${label}\n`) ? content.slice(label.length + 1) : content;
+
+export const pathOf = ({ label }: Labelled) => label.split(" › ")[0] ?? "";
+
+/** As wikis name a heading after the `#` of a link. */
+export const anchorOf = (heading: string) =>
+    heading
+        .toLowerCase()
+        .replace(/[^\p{L}\p{N}\s_-]/gu, "")
+        .trim()
+        .replace(/\s/g, "-");

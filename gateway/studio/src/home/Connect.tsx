@@ -77,7 +77,7 @@ export function Connect() {
     if (isOpen === false && connected?.length) {
         return (
             <p class="muted">
-                Connected: {connected.join(", ")}.{" "}
+                Allowed: {connected.join(", ")}.{" "}
                 <button type="button" class="link" onClick={() => setOpen(true)}>
                     Connect an app
                 </button>
@@ -99,7 +99,7 @@ export function Connect() {
             </div>
             <p role="status" class={connected?.length ? "notice good" : undefined}>
                 {connected?.length
-                    ? `Connected: ${connected.join(", ")}. Ask it what it knows about your work, or tell it something to remember.`
+                    ? `Allowed: ${connected.join(", ")}. Ask it what it knows about your work, or tell it something to remember.`
                     : "Give your chat app this address. It can then search what your colleagues know, and remember things for you."}
             </p>
             <Copyable text={`${GATEWAY_URL}/mcp/agent`} />

@@ -7,6 +7,7 @@ import { Await, ErrorNotice } from "../ui/states.tsx";
 import { Table } from "../ui/Table.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { HeldWrite } from "./HeldWrite.tsx";
+import { Author } from "../ui/Author.tsx";
 
 const CARDS_MAX = 10;
 const PAGE_SIZE = 200;
@@ -113,7 +114,7 @@ function ApprovalCard({ listed, onProblem }: { listed: Approval; onProblem: (pro
                 </strong>
                 <p>
                     <small>
-                        Approval {id} · {isOwn ? "you" : requester} · {formatTime(created_at)} · expires{" "}
+                        Approval {id} · {isOwn ? "you" : <Author id={requester} />} · {formatTime(created_at)} · expires{" "}
                         {formatTime(expires_at)}
                     </small>
                 </p>
@@ -155,14 +156,19 @@ function Ended({ approvals }: { approvals: Approval[] }) {
                                 {capitalize(words(operation))} in {projectName(namespace)}
                                 <small>{formatTime(created_at)}</small>
                             </td>
-                            <td>{requester}</td>
+                            <td>
+                                <Author id={requester} />
+                            </td>
                             <td>
                                 <span
                                     class={`badge ${status === "executed" ? "good" : status === "failed" ? "bad" : ""}`}
                                 >
                                     {status}
                                 </span>
-                                <small>{[decided_by, note, failure].filter(Boolean).join(" · ")}</small>
+                                <small>
+                                    {decided_by && <Author id={decided_by} />}
+                                    {[note, failure].map((part) => part && ` · ${part}`)}
+                                </small>
                             </td>
                         </tr>
                     ),

@@ -1,7 +1,8 @@
 import { useState } from "preact/hooks";
-import { PAGE_BUDGET, tool } from "../api/client.ts";
-import type { Conflict, Memory } from "../api/types.ts";
-
+import { linkPath, PAGE_BUDGET, request, tool } from "../api/client.ts";
+import type { Conflict, FullLink, Memory } from "../api/types.ts";
+import { isOpenConflict } from "../graph/model.ts";
+import { useMayWrite } from "../project/names.ts";
 import { ErrorNotice } from "../ui/states.tsx";
 import { useWrite } from "../ui/write.ts";
 import { useWorkspace } from "../workspace.ts";
@@ -26,17 +27,24 @@ export function Conflicts({ conflicts, truncated, warnings }: Awaited<ReturnType
 }
 
 function ConflictCard({ conflict: { edge, reason, source_node, target_node } }: { conflict: Conflict }) {
-    const { canWrite, changed } = useWorkspace();
+    const { changed } = useWorkspace();
+    const canWrite = useMayWrite()(source_node.project);
     const [note, setNote] = useState("");
     const action = useWrite();
     const resolve = (winner?: string) =>
         action.run(async () => {
+            // This page may have been open for hours, and a second resolution would reverse the first.
+            if (!isOpenConflict(await request<FullLink>("GET", linkPath(edge.id)))) {
+                changed("Somebody has resolved this conflict meanwhile, so nothing was changed.");
+                return;
+            }
             await tool("resolve_conflict", { edge_id: edge.id, winner, resolution_note: note });
-            changed(
-                winner
-                    ? "Conflict resolved. The other memory is closed."
-                    : "Conflict resolved. Both memories stay valid.",
-            );
+            const undo = async () => {
+                await tool("resolve_conflict", { edge_id: edge.id });
+                changed("Both memories are valid again.");
+            };
+            if (winner) changed("Conflict resolved. The other memory is closed.", undo);
+            else changed("Conflict resolved. Both memories stay valid.");
         });
     const side = (memory: Memory, other: Memory) => (
         <Side memory={memory} other={other}>

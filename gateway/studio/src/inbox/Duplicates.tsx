@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { PAGE_BUDGET, tool } from "../api/client.ts";
+import { linkPath, PAGE_BUDGET, request, tool } from "../api/client.ts";
 import type { DuplicatePair, Memory } from "../api/types.ts";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { Facts } from "../ui/Facts.tsx";
@@ -8,19 +8,12 @@ import { ErrorNotice } from "../ui/states.tsx";
 import { useWrite } from "../ui/write.ts";
 import { useWorkspace } from "../workspace.ts";
 import { Side } from "./Side.tsx";
+import { useMayWrite } from "../project/names.ts";
 
 const PAIRS_PER_STEP = 10;
 
-/** Wednesday's report is no duplicate of Thursday's. */
-const DISTINCT = ["quantity", "time"];
-
-/** A document repeats itself on purpose, and a merge would take a section from its page. */
-export async function loadPairs(project: string) {
-    const found = await tool("dedup_candidates", { project, token_budget: PAGE_BUDGET });
-    const mayMerge = ({ a, b, blocked_by }: DuplicatePair) =>
-        !a.source_name && !b.source_name && !blocked_by.some((difference) => DISTINCT.includes(difference));
-    return { ...found, pairs: found.pairs.filter(mayMerge) };
-}
+export const loadPairs = (project: string) =>
+    tool("dedup_candidates", { project, only_mergeable: true, token_budget: PAGE_BUDGET });
 
 export function Duplicates({ pairs, truncated, warnings }: Awaited<ReturnType<typeof loadPairs>>) {
     const [shown, setShown] = useState(PAIRS_PER_STEP);
@@ -45,12 +38,21 @@ export function Duplicates({ pairs, truncated, warnings }: Awaited<ReturnType<ty
 }
 
 function DuplicateCard({ pair: { a, b, similarity, blocked_by } }: { pair: DuplicatePair }) {
-    const { canWrite, changed } = useWorkspace();
+    const { changed } = useWorkspace();
+    const canWrite = useMayWrite()(a.project);
     const [merging, setMerging] = useState<{ kept: Memory; merged: Memory }>();
     const action = useWrite();
     const dismiss = async () => {
-        await tool("store_edge", { source_id: a.id, target_id: b.id, relationship: "similar_to", weight: 0 });
-        changed("Kept both memories.");
+        const link = await tool("store_edge", {
+            source_id: a.id,
+            target_id: b.id,
+            relationship: "similar_to",
+            weight: 0,
+        });
+        changed("Kept both memories.", async () => {
+            await request("DELETE", linkPath(link.id));
+            changed("They are possible duplicates again.");
+        });
     };
     const side = (kept: Memory, merged: Memory) => (
         <Side memory={kept} other={merged}>
@@ -81,6 +83,7 @@ function DuplicateCard({ pair: { a, b, similarity, blocked_by } }: { pair: Dupli
                 <FormDialog
                     title="Merge these memories?"
                     submit="Merge"
+                    danger
                     onClose={() => setMerging(undefined)}
                     onSubmit={async () => {
                         await tool("canonicalize_node", {
@@ -94,7 +97,7 @@ function DuplicateCard({ pair: { a, b, similarity, blocked_by } }: { pair: Dupli
                     <Facts items={{ Keep: merging.kept.content, Merge: merging.merged.content }} />
                     <p>
                         The kept memory receives the other’s wording, evidence, tags and links, but not its earlier
-                        versions.
+                        versions. <strong>A merge is final.</strong>
                     </p>
                 </FormDialog>
             )}

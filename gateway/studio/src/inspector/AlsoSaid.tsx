@@ -26,10 +26,12 @@ async function search(id: string, text: string): Promise<TurnHit[]> {
         max_nodes: HITS_MAX,
         token_budget: PAGE_BUDGET,
     });
+    if (found.weak) return [];
     const words = [...wordsOf(query)];
     const saysIt = (turn: TurnHit) => {
         const own = wordsOf(turn.text ?? "");
-        return 2 * words.filter((word) => own.has(word)).length >= words.length;
+        // By their letters, so that the short words of every sentence count for little.
+        return 2 * words.filter((word) => own.has(word)).join("").length >= words.join("").length;
     };
     const own = found.replay_hits.filter((turn) => !turn.written_by && !turn.origin_site);
     return own.filter((turn) => !turn.node_ids?.includes(id) && saysIt(turn)).slice(0, SHOWN_MAX);

@@ -5,7 +5,7 @@ import { useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
 import { Dialog } from "../ui/Dialog.tsx";
 import { capitalize, formatTime, shorten } from "../ui/format.ts";
-import { Markdown } from "../ui/Markdown.tsx";
+import { StoredText } from "../ui/StoredText.tsx";
 import { ErrorNotice, Spinner } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { DeleteTurns } from "./DeleteTurns.tsx";
@@ -75,7 +75,7 @@ export function Conversation({ turn, spans, onClose }: Props) {
                                 {isCurrent && spans.length ? (
                                     <Highlighted text={other.text ?? ""} spans={spans} />
                                 ) : (
-                                    <Markdown text={other.text ?? ""} />
+                                    <StoredText text={other.text ?? ""} />
                                 )}
                             </li>
                         );

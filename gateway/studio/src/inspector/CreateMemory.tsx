@@ -8,6 +8,7 @@ import { PERSONAL, projectName, shorten, splitTags } from "../ui/format.ts";
 import { navigate, toMemory } from "../ui/route.ts";
 import { useWorkspace } from "../workspace.ts";
 import { type Unsaved, useKept } from "./drafts.ts";
+import { useReadersOf } from "../project/names.ts";
 
 interface Props {
     unsaved?: Extract<Unsaved, { created: unknown }>["created"];
@@ -24,7 +25,10 @@ export function CreateMemory({ unsaved, onClose: close }: Props) {
     const onClose = useKept(content ? { created: { content, label, type, project, tags } } : undefined, close);
     const isPersonal = PERSONAL.test(workspace.project);
 
+    const readersOf = useReadersOf();
+
     const create = async () => {
+        if (!content.trim()) throw new Error("Enter a text.");
         const stored = await tool("store_node", {
             content,
             label: label.trim() || shorten(content.trim(), 80),
@@ -37,6 +41,8 @@ export function CreateMemory({ unsaved, onClose: close }: Props) {
         if (!stored.created) workspace.changed("This memory already exists.");
         else if (stored.conflicts?.length)
             workspace.changed("Memory created. It conflicts with another; see the inbox.");
+        else if (PERSONAL.test(stored.project ?? "") && !isPersonal)
+            workspace.changed("Memory created under About me.");
         else workspace.changed("Memory created.");
     };
 
@@ -59,8 +65,12 @@ export function CreateMemory({ unsaved, onClose: close }: Props) {
                     value={isPersonal ? projectName(project) : project}
                     onChange={setProject}
                     readOnly={isPersonal}
+                    suggestions={workspace.projects.map(({ name }) => projectName(name))}
                 />
             </div>
+            <p class="muted" aria-live="polite">
+                {readersOf(project.trim())}
+            </p>
             <TextField label="Tags" hint="Separated by commas." value={tags} onChange={setTags} />
         </FormDialog>
     );

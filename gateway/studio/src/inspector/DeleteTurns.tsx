@@ -1,6 +1,7 @@
 import { useCallback, useState } from "preact/hooks";
-import { request, turnPath } from "../api/client.ts";
+import { request, tool } from "../api/client.ts";
 import type { Turn } from "../api/types.ts";
+import { undoOfBatches } from "../trash/load.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
 import { useLoad } from "../ui/async.ts";
 import { ErrorNotice } from "../ui/states.tsx";
@@ -12,7 +13,11 @@ export const EFFECTS = {
     conversation: "All its turns are deleted, with the memories that came only from it.",
 };
 
-export const deleteTurn = (id: string) => request("DELETE", turnPath(id));
+/** Returns the batches of the trash that an undo restores. */
+export async function deleteTurn(node_id: string): Promise<number[]> {
+    const { batch } = await tool("delete_node", { node_id });
+    return typeof batch === "number" ? [batch] : [];
+}
 
 export async function deleteConversation(project: string | undefined, session_id: string | undefined): Promise<void> {
     const clear = (flags: object) =>
@@ -49,9 +54,11 @@ export function DeleteTurns({ turn: { transcript_id, project, session_id }, onDo
     const [choice, setChoice] = useState<keyof typeof EFFECTS>();
     const action = useWrite(onDone);
     const remove = async () => {
-        await (choice === "turn" ? deleteTurn(transcript_id) : deleteConversation(project, session_id));
+        let batches: number[] = [];
+        if (choice === "turn") batches = await deleteTurn(transcript_id);
+        else await deleteConversation(project, session_id);
         onDone();
-        changed(`Deleted the ${choice ?? ""}.`);
+        changed(`Deleted the ${choice ?? ""}.`, undoOfBatches(batches, changed));
     };
     if (!choice) {
         return (

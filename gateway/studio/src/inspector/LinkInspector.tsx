@@ -98,7 +98,7 @@ export function LinkInspector({ id }: { id: string }) {
                             Origin: words(link.origin),
                             Reason: link.reason,
                             "Shared words": link.shared_terms?.join(", "),
-                            "Resolved by": link.resolution?.by,
+                            "Resolved by": link.resolution?.by && <Author id={link.resolution.by} />,
                             Resolution: link.resolution?.note,
                             Author: link.author && <Author id={link.author} />,
                             Created: formatTime(link.created_at),

@@ -14,7 +14,7 @@ import { StateBadges } from "../ui/badges.tsx";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { Facts } from "../ui/Facts.tsx";
 import { count, formatDate, formatTime, labelOf, shorten, words } from "../ui/format.ts";
-import { NoteText } from "../ui/NoteText.tsx";
+import { StoredText } from "../ui/StoredText.tsx";
 import { href, navigate, toLink, toMemory } from "../ui/route.ts";
 import { CopyButton } from "../ui/Secret.tsx";
 import { useShortcut } from "../ui/shortcut.ts";
@@ -77,7 +77,13 @@ export function MemoryInspector({ id, children, ...props }: Props & { children?:
                 ) : (
                     <>
                         <Heading memory={memory} isSection={!!page} />
-                        {page ? <SectionText memory={memory} page={page} /> : <NoteText text={memory.content} />}
+                        {page ? (
+                            <SectionText memory={memory} page={page} />
+                        ) : (
+                            <div class="note-text">
+                                <StoredText text={memory.content} />
+                            </div>
+                        )}
                         {memory.superseded_by && (
                             <p class="notice">
                                 Replaced by{" "}
@@ -233,6 +239,7 @@ function Actions({ memory, reload }: { memory: FullMemory; reload: () => void })
                     <p class="turn text">{memory.content}</p>
                     <p>
                         Its versions and links go too. If it is only out of date, edit it and set “Valid until” instead.
+                        A note that it replaced becomes current again.
                     </p>
                     <UndoNote projects={[memory.project]} />
                     <AlsoSaid id={memory.id} text={memory.content} chosen={messages} onChange={setMessages} />

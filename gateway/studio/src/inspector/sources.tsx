@@ -21,6 +21,8 @@ async function sourcesOf(memory_id: string): Promise<string[]> {
 }
 
 export interface Deleted {
+    /** The whole ID, also if the note was named by its handle. */
+    id: string;
     turns: number;
     /** What an undo restores. It is empty for a note that went alone, and where the trash is off. */
     batches: number[];
@@ -37,13 +39,15 @@ export async function deleteMemory(
     const turns = [...new Set([...sources, ...messages])];
     const batches: number[] = [];
     let held: ApiError | undefined;
+    let wholeId = id;
     for (let start = 0; start === 0 || start < turns.length; start += DELETED_AT_ONCE) {
         const also = turns.slice(start, start + DELETED_AT_ONCE);
         try {
-            const { batch } = await patiently(() =>
+            const deleted = await patiently(() =>
                 tool("delete_node", { node_id: id, also, expected_version: version }),
             );
-            if (typeof batch === "number") batches.push(batch);
+            wholeId = deleted.id;
+            if (typeof deleted.batch === "number") batches.push(deleted.batch);
         } catch (error) {
             if (error instanceof ApiError && error.code === "pending_approval") held = error;
             else if (turns.length || !hasStatus(error, 404)) throw error;
@@ -51,5 +55,5 @@ export async function deleteMemory(
     }
     unfinished.delete(id);
     if (held) throw held;
-    return { turns: turns.length, batches };
+    return { id: wholeId, turns: turns.length, batches };
 }

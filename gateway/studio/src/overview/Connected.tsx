@@ -5,6 +5,8 @@ import { isConnected } from "./usage.ts";
 
 const SHOWN_AT_FIRST = 24;
 
+const isHuman = ({ kind }: Person) => kind !== "service";
+
 export function Connected({ people, truncated }: { people: Person[]; truncated: boolean }) {
     const [limit, setLimit] = useState(SHOWN_AT_FIRST);
     const members = people.filter(({ removed_at }) => !removed_at);
@@ -14,8 +16,8 @@ export function Connected({ people, truncated }: { people: Person[]; truncated: 
             <div>
                 <h2>Connected</h2>
                 <p class="muted">
-                    {formatNumber(connected.length)} of {truncated && "the first "}
-                    {countPeople(members.length)} used a key or signed in during the last 24 hours.
+                    {formatNumber(connected.filter(isHuman).length)} of {truncated && "the first "}
+                    {countPeople(members.filter(isHuman).length)} used a key or signed in during the last 24 hours.
                 </p>
             </div>
             {connected.length > 0 && (

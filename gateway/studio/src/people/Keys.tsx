@@ -7,11 +7,22 @@ import { MultipleChoice } from "../team/AccessFields.tsx";
 import { changeMembers } from "../team/projects.ts";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { Checkbox, TextField } from "../ui/fields.tsx";
+import { projectName } from "../ui/format.ts";
 import { NewKey } from "../ui/Secret.tsx";
 import { useWorkspace } from "../workspace.ts";
 
 export const revoke = (key: Pick<Key, "key_id">) =>
     request("DELETE", `api/admin/keys/${encodeURIComponent(key.key_id)}`);
+
+/** A key's rules only narrow, so its service must also be a member where a project needs that. These are the entries to join. */
+export function needingMembers(projects: string[], writes: boolean, managed: ManagedProject[]): ManagedProject[] {
+    const entries = projects.flatMap((project) => entryOf(managed, project) ?? []);
+    return entries.filter(({ access }) => access === "restricted" || (access === "read_only" && writes));
+}
+
+export async function admit(service: string | undefined, entries: ManagedProject[]): Promise<void> {
+    for (const { name, members_of } of entries) await changeMembers({ name: members_of ?? name, add: [service] });
+}
 
 export function CreateApplicationKey({ managed, onClose }: { managed: ManagedProject[]; onClose: () => void }) {
     const { changed, projects } = useWorkspace();
@@ -35,12 +46,7 @@ export function CreateApplicationKey({ managed, onClose }: { managed: ManagedPro
         const body = { name: name.trim(), scopes, permissions, expires_in_days: Number(days), require_new_name: true };
         const created = await request<Schemas["CreatedKey"]>("POST", "api/admin/service-keys", { body });
         try {
-            // A key's rules only narrow, so the service must also be a member where a project needs that.
-            for (const project of isConfined ? chosen : []) {
-                const { access = "open", members_of, name: entry } = entryOf(managed, project) ?? {};
-                if (access === "restricted" || (access === "read_only" && writes))
-                    await changeMembers({ name: members_of ?? entry, add: [created.person?.id] });
-            }
+            await admit(created.person?.id, needingMembers(isConfined ? chosen : [], writes, managed));
         } catch (error) {
             await revoke(created);
             throw error;
@@ -79,7 +85,7 @@ export function CreateApplicationKey({ managed, onClose }: { managed: ManagedPro
             {isConfined && (
                 <MultipleChoice
                     legend="Projects"
-                    options={names.map((id) => ({ id, name: id }))}
+                    options={names.map((id) => ({ id, name: projectName(id) }))}
                     chosen={chosen}
                     onChange={setChosen}
                 />

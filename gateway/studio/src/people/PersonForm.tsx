@@ -1,7 +1,6 @@
 import { useState } from "preact/hooks";
 import { request } from "../api/client.ts";
 import type { Person } from "../api/types.ts";
-import { forgetAuthors } from "../ui/Author.tsx";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { Checkbox, TextField } from "../ui/fields.tsx";
 import { splitTags } from "../ui/format.ts";
@@ -40,7 +39,6 @@ export function PersonForm({ person, knownGroups, onClose }: Props) {
         } else {
             setAdded(await request<Person>("POST", "api/people", { body: { ...body, service } }));
         }
-        forgetAuthors();
         changed(`${person ? "Saved" : "Added"} ${name.trim()}.`);
     };
     return (

@@ -13,7 +13,7 @@ import { Pager } from "../ui/Pager.tsx";
 import { href, toAuthor, useRoute } from "../ui/route.ts";
 import { NewKey } from "../ui/Secret.tsx";
 import { useWorkspace } from "../workspace.ts";
-import { CreateApplicationKey, revoke } from "./Keys.tsx";
+import { admit, CreateApplicationKey, needingMembers, revoke } from "./Keys.tsx";
 import type { Change } from "./PeopleTable.tsx";
 import { hasEnded, isDue, isRenewed, lifetimeOf, renew } from "./renewal.ts";
 
@@ -22,6 +22,13 @@ const PAGE_SIZE = 10;
 /** The projects that a key's rules name. */
 const confinementOf = ({ permissions }: Key) =>
     distinct((permissions ?? []).map((rule) => projectName(rule.replace(/^\w+=|\/\*$/g, ""))));
+
+/** The projects of a key's rules that its service cannot use, as after its removal. */
+function lacking(key: Key, managed: ManagedProject[], services: Person[]): ManagedProject[] {
+    const service = services.find(({ id }) => id === key.person?.id);
+    const entries = needingMembers(confinementOf(key), key.scopes.includes("graph:write"), managed);
+    return entries.filter((entry) => service && !isMember(entry, service));
+}
 
 interface Props {
     services: Person[];
@@ -75,7 +82,9 @@ export function Services({ services, keys, managed, isFiltered, onChange }: Prop
             )}
             {services.length > PAGE_SIZE && <Pager {...pager}>{count(services.length, "service")}</Pager>}
             {dialog === "new" && <CreateApplicationKey managed={managed} onClose={close} />}
-            {dialog !== "new" && dialog?.kind === "renew" && <RenewKey old={dialog.key} onClose={close} />}
+            {dialog !== "new" && dialog?.kind === "renew" && (
+                <RenewKey old={dialog.key} joins={lacking(dialog.key, managed, services)} onClose={close} />
+            )}
             {dialog !== "new" && dialog?.kind === "revoke" && (
                 <FormDialog
                     title="Revoke this key?"
@@ -84,7 +93,10 @@ export function Services({ services, keys, managed, isFiltered, onChange }: Prop
                     onSubmit={() => end(dialog.key)}
                     onClose={close}
                 >
-                    <p>Whatever uses “{dialog.key.name}” is refused within seconds. What it stored is kept.</p>
+                    <p>
+                        Whatever uses “{dialog.key.name}” (<code>{dialog.key.key_id}</code>) is refused within seconds.
+                        What it stored is kept.
+                    </p>
                 </FormDialog>
             )}
         </section>
@@ -123,6 +135,7 @@ function Service({
                             listed={key}
                             isDue={isDue(key, all)}
                             name={key.name === service.name ? "" : key.name}
+                            lacks={lacking(key, managed, [service])}
                         />
                         <div class="row">
                             {!isRenewed(key, all) && (
@@ -164,7 +177,17 @@ function Service({
     );
 }
 
-function KeyFacts({ listed: key, isDue, name }: { listed: Key; isDue: boolean; name: string }) {
+function KeyFacts({
+    listed: key,
+    isDue,
+    name,
+    lacks,
+}: {
+    listed: Key;
+    isDue: boolean;
+    name: string;
+    lacks: ManagedProject[];
+}) {
     const end = key.expires_at ? `${hasEnded(key) ? "ended" : "ends"} on ${formatDate(key.expires_at)}` : "never ends";
     return (
         <span class="badges">
@@ -182,12 +205,18 @@ function KeyFacts({ listed: key, isDue, name }: { listed: Key; isDue: boolean; n
                     "not used yet"
                 )}
             </span>
+            <span class="project">
+                <code>{key.key_id}</code> of {formatDate(key.created_at)}
+            </span>
             <span class={isDue ? "badge bad" : "project"}>{end}</span>
+            {lacks.length > 0 && <span class="badge bad">not a member of {namesOf(lacks)}</span>}
         </span>
     );
 }
 
-function RenewKey({ old, onClose }: { old: Key; onClose: () => void }) {
+const namesOf = (entries: ManagedProject[]) => entries.map(({ name }) => projectName(name)).join(", ");
+
+function RenewKey({ old, joins, onClose }: { old: Key; joins: ManagedProject[]; onClose: () => void }) {
     const { changed } = useWorkspace();
     const [days, setDays] = useState(String(lifetimeOf(old)));
     const [secret, setSecret] = useState("");
@@ -202,12 +231,14 @@ function RenewKey({ old, onClose }: { old: Key; onClose: () => void }) {
         );
     }
     const create = async () => {
+        await admit(old.person?.id, joins);
         setSecret((await renew(old, Number(days))).key);
         changed(`Renewed the key of ${old.name}.`);
     };
     return (
         <FormDialog title={`Renew the key of ${old.name}`} submit="Create key" onSubmit={create} onClose={onClose}>
             <p>The same service gets a new key with the same limits. {overlap}</p>
+            {joins.length > 0 && <p>It becomes a member of {namesOf(joins)} again, which those limits name.</p>}
             <TextField
                 label="Expires in days"
                 hint="0 means never."

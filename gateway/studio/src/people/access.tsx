@@ -131,7 +131,7 @@ export function ChangeRole({ person, onClose }: Props) {
             <p>
                 {isPromoted
                     ? `“${person.name}” stops being an administrator within seconds.`
-                    : `From their next sign-in, “${person.name}” can invite, promote and remove people, and erase anything. Their agents get no further rights.`}
+                    : `Once they have closed Studio and opened it again, “${person.name}” can invite, promote and remove people, and erase anything. Their agents get no further rights.`}
             </p>
         </FormDialog>
     );

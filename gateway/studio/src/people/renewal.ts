@@ -10,14 +10,14 @@ const endOf = (key: Key) => (key.expires_at ? Date.parse(key.expires_at) : Infin
 
 export const hasEnded = (key: Key) => endOf(key) <= Date.now();
 
-/** A successor has its key's owner and name, and ends later. */
+/** A successor has its key's owner and name, and ends later, or was made later if neither ends. */
 export const isRenewed = (key: Key, all: Key[]) =>
     all.some(
         (other) =>
             !other.revoked_at &&
             other.person?.id === key.person?.id &&
             other.name === key.name &&
-            endOf(other) > endOf(key),
+            (endOf(other) > endOf(key) || (endOf(other) === endOf(key) && other.created_at > key.created_at)),
     );
 
 /** It ends within two weeks or has ended, and has no successor. */

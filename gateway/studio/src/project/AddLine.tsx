@@ -1,5 +1,5 @@
 // Adds a line to the page, and then offers the nearest ones to replace.
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import { tool } from "../api/client.ts";
 import type { Schemas } from "../api/types.ts";
 import { EVERYWHERE, reopen } from "../context/load.ts";
@@ -12,6 +12,7 @@ import { WithCode } from "../ui/highlight.tsx";
 import { ErrorNotice } from "../ui/states.tsx";
 import { useWrite } from "../ui/write.ts";
 import { useWorkspace } from "../workspace.ts";
+import { isSame, shortLabelOf, useReadersOf } from "./names.ts";
 
 const KINDS = { rule: "Rule", trap: "Trap", decision: "Decision", note: "Note" };
 
@@ -34,23 +35,38 @@ export function AddLine({ project, draft = "", isNote, choices, onClose: close }
     const [nearest, setNearest] = useState<Related[]>();
     const unsaved = { project, content, isNote, choices: { kind, everywhere } };
     const onClose = useKept(content && !nearest ? unsaved : undefined, close);
-    const store = (supersedes?: string[]) =>
+    const target = everywhere || !project ? EVERYWHERE : project;
+    const readers = useReadersOf()(target);
+    const added = useRef<Schemas["Stored"]>(undefined);
+    const store = (into: string, supersedes?: string[]) =>
         tool("store_node", {
             content,
             label: shorten(content.trim(), 80),
             node_type: isNote ? "fact" : kind,
-            project: everywhere || !project ? EVERYWHERE : project,
+            project: into,
             ...(supersedes && { supersedes }),
         });
     const add = async () => {
-        const stored = await store();
-        if (stored.nearest) setNearest(stored.nearest);
+        if (!content.trim()) throw new Error("Enter a text.");
+        const stored = await store(target);
+        added.current = stored;
+        if (stored.nearest?.length) setNearest(stored.nearest);
         else onClose();
         const isMoved = PERSONAL.test(stored.project ?? "") && !PERSONAL.test(project);
         if (isMoved) changed("This project is not shared, so that went to your personal memory.");
+        else if (!stored.created) changed("That is stored already.");
         else changed(isNote ? "Note added." : "Line added.");
     };
-    if (nearest) return <Nearest content={content} lines={nearest} replace={(id) => store([id])} onClose={onClose} />;
+    const homeOf = (line: Related) => line.project ?? added.current?.project ?? "";
+    const isElsewhere = (line: Related) => !isSame(homeOf(line), added.current?.project ?? "");
+    const replace = async (line: Related) => {
+        if (!isElsewhere(line)) return store(target, [line.id]);
+        // Only a line of the same project replaces another, so the new one moves there.
+        await store(homeOf(line) || EVERYWHERE, [line.id]);
+        if (added.current?.created) await tool("delete_node", { node_id: added.current.id });
+        added.current &&= { ...added.current, created: false };
+    };
+    if (nearest) return <Nearest content={content} lines={nearest} {...{ replace, isElsewhere, onClose }} />;
     return (
         <FormDialog title={isNote ? "Add a note" : "Add a line"} submit="Add" onSubmit={add} onClose={onClose}>
             <TextField
@@ -68,6 +84,7 @@ export function AddLine({ project, draft = "", isNote, choices, onClose: close }
                     Apply it to every project
                 </Checkbox>
             )}
+            <p class="muted">{readers}</p>
         </FormDialog>
     );
 }
@@ -75,17 +92,23 @@ export function AddLine({ project, draft = "", isNote, choices, onClose: close }
 interface NearestProps {
     content: string;
     lines: Related[];
-    replace: (id: string) => Promise<unknown>;
+    replace: (line: Related) => Promise<unknown>;
+    isElsewhere: (line: Related) => boolean;
     onClose: () => void;
 }
 
-function Nearest({ content, lines, replace, onClose }: NearestProps) {
+function Nearest({ content, lines, replace, isElsewhere, onClose }: NearestProps) {
     const { changed } = useWorkspace();
     const action = useWrite();
     const [replaced, setReplaced] = useState<string[]>([]);
-    const toggle = async (id: string) => {
+    const titleOf = (line: Related) => {
+        if (replaced.includes(line.id)) return "Undo";
+        return isElsewhere(line) ? `Replace in ${shortLabelOf(line.project || EVERYWHERE)}` : "Replace";
+    };
+    const toggle = async (line: Related) => {
+        const { id } = line;
         const undoes = replaced.includes(id);
-        await (undoes ? reopen(id) : replace(id));
+        await (undoes ? reopen(id) : replace(line));
         setReplaced(undoes ? replaced.filter((other) => other !== id) : [...replaced, id]);
         changed(undoes ? "The line is back on the page." : "Line replaced.");
     };
@@ -98,26 +121,26 @@ function Nearest({ content, lines, replace, onClose }: NearestProps) {
                     </span>
                 </p>
                 <ul class="lines">
-                    {lines.map(({ id, content, age, retired }) => (
-                        <li key={id}>
+                    {lines.map((line) => (
+                        <li key={line.id}>
                             <div>
                                 <p>
-                                    <WithCode text={content} />
+                                    <WithCode text={line.content} />
                                 </p>
                                 <span class="badges">
-                                    <span>{ageInWords(age)}</span>
-                                    {retired && <span class="badge">retired</span>}
-                                    {replaced.includes(id) && <span class="badge">replaced</span>}
+                                    <span>{ageInWords(line.age)}</span>
+                                    {line.retired && <span class="badge">retired</span>}
+                                    {replaced.includes(line.id) && <span class="badge">replaced</span>}
                                 </span>
                             </div>
-                            {!retired && (
+                            {!line.retired && (
                                 <button
                                     type="button"
                                     class="small"
                                     aria-disabled={action.busy}
-                                    onClick={() => action.run(() => toggle(id))}
+                                    onClick={() => action.run(() => toggle(line))}
                                 >
-                                    {replaced.includes(id) ? "Undo" : "Replace"}
+                                    {titleOf(line)}
                                 </button>
                             )}
                         </li>

@@ -12,7 +12,17 @@ import { Empty } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { AboutMe } from "./AboutMe.tsx";
 import { Members } from "./Members.tsx";
-import { entryOf, isEndUser, isPersonal, isRepository, isSame, isShared, partsOf, readersOf } from "./names.ts";
+import {
+    entryOf,
+    isEndUser,
+    isPersonal,
+    isRepository,
+    isSame,
+    isShared,
+    partsOf,
+    readersOf,
+    useIsListed,
+} from "./names.ts";
 import { Lock } from "./ProjectLinks.tsx";
 import { Rules } from "./Rules.tsx";
 
@@ -63,6 +73,8 @@ export function Project({ route, managed }: { route: Route; managed: ManagedProj
     const { name, place } = partsOf(isOwnEntry ? entry.name : project);
     const isLockedOut = !readable && isOwnEntry && entry.access === "restricted";
     const hasReaders = !!entry || (!!project && !isShared(project));
+    // The list has a restricted project's name only for its members.
+    const isUnknown = !useIsListed()(project) && !!project && !entry;
     return (
         <main class="explore">
             <div class="scroll">
@@ -86,6 +98,12 @@ export function Project({ route, managed }: { route: Route; managed: ManagedProj
                             )}
                         </div>
                     </div>
+                    {isUnknown && (
+                        <p class="notice">
+                            You are not a member of this project, or nobody has listed it. An administrator can change
+                            that.
+                        </p>
+                    )}
                     {isLockedOut ? (
                         <Empty title="You are not a member">You can still change its members under Settings.</Empty>
                     ) : (

@@ -62,7 +62,7 @@ export function Choices({ chosen, projects, opens, onClose }: Props & { opens?: 
         Everything: matching.filter((project) => !project || project === EVERYWHERE),
         Projects: matching.filter((project) => isShared(project) && !isRepository(project) && !isFinished(project)),
         Repositories: matching.filter((project) => isRepository(project) && !isFinished(project)),
-        Finished: typed ? matching.filter(isFinished) : [],
+        Finished: matching.filter(isFinished),
         "Only you": matching.filter(isPersonal),
         "End users": matching.filter((project) => isEndUser(project) && !isPersonal(project)),
         // The list has the projects that were used last.

@@ -84,6 +84,29 @@ export function readersOf(project: string, access?: string, isFinished = false):
         : "Everybody can read and change this.";
 }
 
+/** Whether new text in a project stays there. Elsewhere, a person's text becomes personal. */
+export function useIsListed(): (project: string) => boolean {
+    const { listed, projects } = useWorkspace();
+    return (project) => {
+        const entries = [...projects, ...(listed ?? []).map((name) => ({ name }))];
+        const isNamed = !!project && (!isShared(project) || !!listed?.includes("*"));
+        return !listed || isNamed || !!entryOf(entries, project);
+    };
+}
+
+/** Says who will read what is stored under a name. */
+export function useReadersOf(): (project: string) => string {
+    const { projects } = useWorkspace();
+    const isListed = useIsListed();
+    return (project) => {
+        if (isListed(project)) {
+            const entry = entryOf(projects, project);
+            return readersOf(project, entry?.access, entry?.finished);
+        }
+        return `Only you will read this, because ${project ? `“${project}” is not a listed project` : "it has no project"}.`;
+    };
+}
+
 /** Further projects are found by their whole name. */
 const PAGES_MAX = 20;
 

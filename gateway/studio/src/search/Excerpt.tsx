@@ -1,7 +1,7 @@
-// The part of a message that matches a query, in whole Markdown blocks.
+// The part of a message that matches a query, in whole sentences, lines or Markdown blocks.
 import type { MarkedToken, Token } from "marked";
 import { useMemo } from "preact/hooks";
-import { Blocks, parse } from "../ui/Markdown.tsx";
+import { parseSections, StoredText, syntaxOf } from "../ui/StoredText.tsx";
 
 /** Further blocks are shown while they fit into this. */
 const CHARS = 280;
@@ -9,9 +9,8 @@ const CHARS = 280;
 const BLOCK_CHARS_MAX = 2 * CHARS;
 
 /** Each item of a list is a block. */
-function blocksOf(text: string): Token[] {
-    const tokens = (parse(text) ?? [{ type: "text", raw: text, text }]) as MarkedToken[];
-    return tokens.flatMap((token): Token[] => {
+function blocksOf(tokens: Token[]): Token[] {
+    return (tokens as MarkedToken[]).flatMap((token): Token[] => {
         if (token.type === "space") return [];
         if (token.type !== "list") return [token];
         return token.items.map((item, at) => ({
@@ -34,36 +33,44 @@ function bestRange(parts: string[], matcher?: RegExp): [number, number] {
 
 const sentences = new Intl.Segmenter(undefined, { granularity: "sentence" });
 
-function LongBlock({ block, matcher }: { block: Token; matcher?: RegExp }) {
-    if (block.type === "table") {
-        const table = block as MarkedToken & { type: "table" };
-        const rows = table.rows.map((row) => row.map(({ text }) => text).join(" "));
-        return (
-            <Blocks tokens={[{ ...table, rows: table.rows.slice(...bestRange(rows, matcher)) }]} matcher={matcher} />
-        );
-    }
-    const isCode = block.type === "code";
-    const text = isCode ? (block as MarkedToken & { type: "code" }).text : block.raw;
-    const parts = isCode ? text.split(/(?<=\n)/) : [...sentences.segment(text)].map(({ segment }) => segment);
-    const shown = parts.slice(...bestRange(parts, matcher)).join("");
-    if (isCode) return <Blocks tokens={[{ type: "code", raw: shown, text: shown }]} matcher={matcher} />;
-    return <Blocks tokens={parse(shown) ?? [{ type: "text", raw: shown, text: shown }]} matcher={matcher} />;
+function bestPart(text: string, byLines: boolean, matcher?: RegExp): string {
+    const parts = byLines ? text.split(/(?<=\n)/) : [...sentences.segment(text)].map(({ segment }) => segment);
+    return parts
+        .slice(...bestRange(parts, matcher))
+        .join("")
+        .trimEnd();
 }
 
-export function Excerpt({ text, matcher }: { text: string; matcher?: RegExp }) {
-    const blocks = useMemo(() => blocksOf(text), [text]);
-    const [start, end] = bestRange(
-        blocks.map(({ raw }) => raw),
-        matcher,
+function bestBlocks(path: string | undefined, text: string, matcher?: RegExp): Token[] | undefined {
+    const tokens = parseSections(path, [text])?.[0];
+    if (!tokens) return undefined;
+    const blocks = blocksOf(tokens);
+    const best = blocks.slice(
+        ...bestRange(
+            blocks.map(({ raw }) => raw),
+            matcher,
+        ),
     );
-    const long = blocks.slice(start, end).find(({ raw }) => raw.length > BLOCK_CHARS_MAX);
+    const long = best.find(({ raw }) => raw.length > BLOCK_CHARS_MAX) as MarkedToken | undefined;
+    if (!long) return best;
+    if (long.type === "table") {
+        const rows = long.rows.map((row) => row.map((cell) => cell.text).join(" "));
+        return [{ ...long, rows: long.rows.slice(...bestRange(rows, matcher)) }];
+    }
+    if (long.type === "code") return [{ ...long, text: bestPart(long.text, true, matcher) }];
+    return parseSections(path, [bestPart(long.raw, false, matcher)])?.[0];
+}
+
+/** `path` is that of a section's page. */
+export function Excerpt({ text, path, matcher }: { text: string; path?: string; matcher?: RegExp }) {
+    const shown = useMemo(() => {
+        const tokens = bestBlocks(path, text, matcher);
+        const isWhole = !!tokens || text.length <= CHARS;
+        return { tokens, text: isWhole ? text : bestPart(text, syntaxOf(path) === "columns", matcher) };
+    }, [text, path, matcher]);
     return (
         <div class="passage">
-            {long ? (
-                <LongBlock block={long} matcher={matcher} />
-            ) : (
-                <Blocks tokens={blocks.slice(start, end)} matcher={matcher} />
-            )}
+            <StoredText {...shown} path={path} matcher={matcher} />
         </div>
     );
 }

@@ -22,8 +22,30 @@ const isPromptOf = (answer: TurnHit, { role, project, session_id, turn_index }: 
     session_id === answer.session_id &&
     turn_index === answer.turn_index - 1;
 
-export async function search(project: string, query: string) {
-    const parameters = { query, project, explain: true, max_nodes: MATCHES_MAX, token_budget: PAGE_BUDGET };
+const DAY_MS = 86_400_000;
+
+export interface Filters {
+    /** A writer's name, or `me`. */
+    by: string;
+    /** How far back to look. Empty for any time. */
+    days: string;
+    order: string;
+}
+
+export async function search(project: string, query: string, filters: Filters) {
+    const since =
+        Number(filters.days) > 0 ? new Date(Date.now() - Number(filters.days) * DAY_MS).toISOString() : undefined;
+    const order = filters.order === "newest" ? ("newest" as const) : undefined;
+    const parameters = {
+        query,
+        project,
+        by: filters.by,
+        since,
+        order,
+        explain: true,
+        max_nodes: MATCHES_MAX,
+        token_budget: PAGE_BUDGET,
+    };
     const pages = await fetchPages(PAGES_MAX, (cursor) => tool("query_graph", { ...parameters, cursor }));
     const [memories, turns] = [pages.flatMap((page) => page.nodes), pages.flatMap((page) => page.replay_hits)];
     const ranking = new Set(pages.flatMap((page) => page.fusion_hits ?? []).map(({ id }) => id));
@@ -45,12 +67,6 @@ export async function search(project: string, query: string) {
     const words = new Set([...memories, ...turns].flatMap((hit) => hit.explain?.matched_words ?? []));
     const isCut = matches.length >= MATCHES_MAX || !!pages.at(-1)?.next_cursor;
     return { matches, words: [...words], isCut, isWeak: !!pages[0].weak };
-}
-
-/** A page without a date has the time of its import, which says nothing about its age, so its sections come last. */
-export function newestFirst(matches: Match[]): Match[] {
-    const timeOf = (match: Match) => ("memory" in match && match.memory.undated ? 0 : Date.parse(match.at));
-    return matches.toSorted((a, b) => timeOf(b) - timeOf(a));
 }
 
 export function grouped(matches: Match[]): Group[] {

@@ -4,9 +4,10 @@ import type { Turn, TurnHit } from "../api/types.ts";
 import { NoteMenu } from "../browse/NoteMenu.tsx";
 import { EVERYWHERE } from "../context/load.ts";
 import { loadTurns } from "../conversations/turns.ts";
-import { bodyOf } from "../documents/sections.ts";
+import { bodyOf, pathOf } from "../documents/sections.ts";
 import { deleteTurn, EFFECTS } from "../inspector/DeleteTurns.tsx";
 import { useMayWrite } from "../project/names.ts";
+import { undoOfBatches } from "../trash/load.ts";
 import { UndoNote } from "../trash/UndoNote.tsx";
 import { useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
@@ -69,7 +70,7 @@ export function Result({ group, ...props }: Props & { group: Group }) {
                         Open document
                     </a>
                 )}
-                {!turn && !section && <a href={href({ ...toMemory(best.id), q: "" })}>Open note</a>}
+                {!turn && !section && <a href={href(toMemory(best.id))}>Open note</a>}
             </div>
             {shown.flatMap(withPrompt).map((match) => (
                 <Passage key={match.id} match={match} {...props} />
@@ -96,6 +97,7 @@ function Passage({ match, matcher, onErase }: Props & { match: Match }) {
             )}
             <Excerpt
                 text={"memory" in match && match.memory.source_name ? bodyOf(match.memory) : text}
+                path={"memory" in match && match.memory.source_name ? pathOf(match.memory) : undefined}
                 matcher={matcher}
             />
             {"turn" in match ? (
@@ -118,9 +120,9 @@ function TurnMenu({ turn, erase }: { turn: TurnHit; erase?: MenuItem }) {
     const mayWrite = useMayWrite()(turn.project);
     const [isDeleting, setDeleting] = useState(false);
     const remove = async () => {
-        await deleteTurn(turn.turn_id);
+        const batches = await deleteTurn(turn.turn_id);
         setDeleting(false);
-        changed("Deleted.");
+        changed("Deleted.", undoOfBatches(batches, changed));
     };
     return (
         <>

@@ -40,11 +40,15 @@ function candidatesOf(people: Person[], project?: ManagedProject): Option[] {
     return [...options.values()];
 }
 
-/** Without `project`, it creates one. */
-export function ProjectSettings({ project, onClose }: { project?: string; onClose: () => void }) {
+/** Without `project`, it creates one, for which `proposed` is the name. */
+export function ProjectSettings({
+    project,
+    proposed,
+    onClose,
+}: Pick<Props, "proposed" | "onClose"> & { project?: string }) {
     const loaded = useLoad(useCallback(() => load(project), [project]));
     const title = project ? `Settings of ${projectName(project)}` : "New project";
-    if (loaded.data) return <Form title={title} {...loaded.data} onClose={onClose} />;
+    if (loaded.data) return <Form title={title} proposed={proposed} {...loaded.data} onClose={onClose} />;
     return (
         <Dialog title={title} onClose={onClose}>
             <Await value={loaded}>{() => null}</Await>
@@ -57,10 +61,11 @@ interface Props {
     project?: ManagedProject;
     people: Person[];
     list?: string[];
+    proposed?: string;
     onClose: () => void;
 }
 
-function Form({ title, project, people, list, onClose }: Props) {
+function Form({ title, project, people, list, proposed, onClose }: Props) {
     const { own, projects, changed } = useWorkspace();
     const wasOpen = !project || project.access === "open";
     const members = project?.members.map(({ id }) => id) ?? [];
@@ -69,7 +74,7 @@ function Form({ title, project, people, list, onClose }: Props) {
         members: wasOpen && own ? [own.id] : members,
     };
     const shown = project?.shown_name ?? project?.name ?? "";
-    const [typed, setName] = useState(shown);
+    const [typed, setName] = useState(proposed ?? shown);
     const [step, setStep] = useState<Step>();
     const [description, setDescription] = useState(project?.description ?? "");
     const [sharing, setSharing] = useState(before);
@@ -89,6 +94,7 @@ function Form({ title, project, people, list, onClose }: Props) {
         return changes;
     };
     const save = async () => {
+        if (newName.startsWith(".")) throw new Error("A name that starts with a dot is reserved. Choose another.");
         if (!project) {
             const taken = [...projects, ...(await loadManaged())].some((other) => isSame(other.name, name));
             if (taken) throw new Error(`“${name}” exists already. Open it, and choose Settings.`);
@@ -103,7 +109,7 @@ function Form({ title, project, people, list, onClose }: Props) {
         }
         await editProjects(changes);
         onClose();
-        if (!project) navigate(toPage("project", name));
+        if (!project && !proposed) navigate(toPage("project", name));
         changed(project ? `Saved ${newName}.` : `Created ${name}.`);
     };
     const change = (next: Sharing) => {

@@ -1,18 +1,20 @@
 // The first administrator's one page.
 import { useRef, useState } from "preact/hooks";
 import { patiently, request } from "../api/client.ts";
-import type { PersonName } from "../api/types.ts";
+import type { ManagedProject, PersonName } from "../api/types.ts";
 import { loadPeople, personPath } from "../people/load.ts";
+import { isSame, readersOf } from "../project/names.ts";
+import { projectName } from "../ui/format.ts";
 import { useAction, useLoad } from "../ui/async.ts";
 import { SelectField, TextField } from "../ui/fields.tsx";
 import { href, toPage } from "../ui/route.ts";
 import { ErrorNotice } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { AccessFields, type Option } from "./AccessFields.tsx";
-import { entriesOf, invite, setAdministrator, useSaveRepositories, type Invited } from "./api.ts";
+import { entryIn, invite, setAdministrator, type Invited } from "./api.ts";
 import { Links } from "./Invitations.tsx";
 import { check, inviteAll, INVITEES_HINT, inviteesOf } from "./invitees.ts";
-import { changeMembers, groupId, type Sharing } from "./projects.ts";
+import { editProjects, groupId, toChange, type ProjectChange, type Sharing } from "./projects.ts";
 import { RepositoriesField } from "./RepositoriesField.tsx";
 
 /** The name that `waggle standalone` gives them. */
@@ -82,19 +84,38 @@ export function Restored({ own }: { own: PersonName }) {
     );
 }
 
-export function Setup({ own }: { own: PersonName }) {
-    const { changed } = useWorkspace();
+/** Each line keeps its choice while it is corrected, and while lines above it come and go. */
+function followLines<T>(choices: (T | undefined)[], before: string[], after: string[]): (T | undefined)[] {
+    let atEnd = 0;
+    while (atEnd < Math.min(before.length, after.length) && before.at(-1 - atEnd) === after.at(-1 - atEnd)) atEnd++;
+    const edited = before.length - atEnd;
+    return after.map((line, at) => {
+        if (at >= after.length - atEnd) return choices[at + before.length - after.length];
+        const same = line.trim() ? before.indexOf(line) : -1;
+        if (same >= 0) return choices[same];
+        return at < edited ? choices[at] : undefined;
+    });
+}
+
+/** It only adds to `managed`, the projects that there are. Each of those is changed under its own Settings. */
+export function Setup({ own, managed }: { own: PersonName; managed: ManagedProject[] }) {
+    const { changed, names } = useWorkspace();
     const [name, setName] = useState(own.name === FIRST_ADMINISTRATOR ? "" : own.name);
-    const [repositories, setText] = useState("");
+    const [lines, setLines] = useState([""]);
     const [colleagues, setColleagues] = useState("");
     const [invited, setInvited] = useState<Invited[]>([]);
     const [isDone, setDone] = useState(false);
     const action = useAction();
-    const saveRepositories = useSaveRepositories();
     const done = useRef<Invited[]>([]);
-    const [chosen, setChosen] = useState(new Map<string, Sharing>());
-    const projects = (entriesOf(repositories).repositories ?? []).filter((project) => project !== "*");
-    const sharingOf = (project: string): Sharing => chosen.get(project) ?? { access: "open", members: [own.id] };
+    const [chosen, setChosen] = useState<(Sharing | undefined)[]>([]);
+    const setText = (text: string) => {
+        setChosen(followLines(chosen, lines, text.split("\n")));
+        setLines(text.split("\n"));
+    };
+    const listed = managed.filter((project) => project.listed);
+    const projects = lines
+        .map((line, at) => ({ ...entryIn(line), at, sharing: chosen[at] ?? { access: "open", members: [own.id] } }))
+        .filter((project) => project.name && !listed.some((other) => isSame(other.name, project.name)));
     const invitees = inviteesOf(colleagues);
     const groups = new Map(invitees.flatMap((invitee) => invitee.groups).map((group) => [groupId(group), group]));
     // Colleagues have no IDs yet, and the server also finds a member by name.
@@ -104,19 +125,33 @@ export function Setup({ own }: { own: PersonName }) {
         ...invitees.map((invitee) => ({ id: invitee.name, name: invitee.name })),
     ];
     const save = async () => {
-        check(invitees, [name]);
-        const limited = projects.filter((project) => sharingOf(project).access !== "open");
-        const membersOf = (project: string) =>
-            sharingOf(project).members.filter((id) => candidates.some((one) => one.id === id));
-        const empty = limited.find((project) => !membersOf(project).length);
-        if (empty) throw new Error(`Choose at least one member of ${empty}.`);
-        await saveRepositories(entriesOf(repositories));
+        const others = names.filter(
+            ({ id, name: known }) => id !== own.id && !done.current.some((one) => one.name === known),
+        );
+        check(invitees, [name, ...others.map((other) => other.name)]);
+        const twice = projects.find(
+            (project) => projects.find((other) => isSame(other.name, project.name)) !== project,
+        );
+        if (twice) throw new Error(`“${twice.name}” is on the list twice.`);
+        const limited = projects.filter(({ sharing }) => sharing.access !== "open");
+        const membersOf = ({ members }: Sharing) => members.filter((id) => candidates.some((one) => one.id === id));
+        const empty = limited.find(({ sharing }) => !membersOf(sharing).length);
+        if (empty) throw new Error(`Choose at least one member of ${empty.name}.`);
+        // The colleagues do not exist yet, so a project is first the administrator's alone. No failure can then leave it open.
+        const changes: ProjectChange[] = [];
+        for (const project of projects) {
+            const { description, sharing } = project;
+            changes.push({ action: "add", name: project.name });
+            if (description) changes.push({ action: "describe", name: project.name, description });
+            if (sharing.access !== "open") changes.push(toChange(project.name, { ...sharing, members: [own.id] }));
+        }
+        if (changes.length) await editProjects(changes);
         await request("PATCH", personPath(own.id), { body: { name } });
         await inviteAll(invitees, done.current, setInvited);
-        for (const project of limited) {
-            const everybody_reads = sharingOf(project).access === "read_only";
-            await patiently(() => changeMembers({ name: project, members: membersOf(project), everybody_reads }));
-        }
+        const members = limited.map((project) =>
+            toChange(project.name, { ...project.sharing, members: membersOf(project.sharing) }),
+        );
+        if (members.length) await patiently(() => editProjects(members));
         setDone(true);
         changed("Your team is set up.");
     };
@@ -132,7 +167,17 @@ export function Setup({ own }: { own: PersonName }) {
                     }}
                 >
                     <TextField label="Your name" value={name} onChange={setName} required autofocus />
-                    <RepositoriesField value={repositories} onChange={setText} required />
+                    {listed.length > 0 && (
+                        <ul aria-label="Listed projects">
+                            {listed.map((project) => (
+                                <li key={project.name}>
+                                    <a href={href(toPage("project", project.name))}>{projectName(project.name)}</a> is
+                                    listed. {readersOf(project.name, project.access)}
+                                </li>
+                            ))}
+                        </ul>
+                    )}
+                    <RepositoriesField value={lines.join("\n")} onChange={setText} required={!listed.length} />
                     <TextField
                         label="Colleagues"
                         hint={`${INVITEES_HINT} You can invite more under People.`}
@@ -141,16 +186,21 @@ export function Setup({ own }: { own: PersonName }) {
                         onChange={setColleagues}
                     />
                     <div class="columns">
-                        {projects.map((project) => (
-                            <div key={project} class="stack">
-                                <AccessFields
-                                    project={project}
-                                    value={sharingOf(project)}
-                                    candidates={candidates}
-                                    onChange={(sharing) => setChosen(new Map(chosen).set(project, sharing))}
-                                />
-                            </div>
-                        ))}
+                        {projects.map(
+                            ({ name: project, at, sharing }) =>
+                                project !== "*" && (
+                                    <div key={at} class="stack">
+                                        <AccessFields
+                                            project={project}
+                                            value={sharing}
+                                            candidates={candidates}
+                                            onChange={(next) =>
+                                                setChosen(lines.map((_, line) => (line === at ? next : chosen[line])))
+                                            }
+                                        />
+                                    </div>
+                                ),
+                        )}
                     </div>
                     <ErrorNotice error={action.error} />
                     <div class="row end">

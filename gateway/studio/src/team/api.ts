@@ -1,5 +1,4 @@
 // What a tenant's administrator changes from a laptop.
-import { useRef } from "preact/hooks";
 import { BASE, hasStatus, request, withinRateLimit } from "../api/client.ts";
 import type { Schemas, Sites, Team } from "../api/types.ts";
 
@@ -17,8 +16,6 @@ export async function loadTeam(): Promise<Team | undefined> {
 
 export const loadPeers = async () => (await request<Sites>("GET", "api/admin/team/sites")).peers;
 
-export const splitLines = (text: string) => [...new Set(text.split("\n").flatMap((line) => line.trim() || []))];
-
 /** A project's name, also from the address of a clone or of a repository's page. */
 export const repositoryName = (text: string) =>
     text
@@ -27,40 +24,11 @@ export const repositoryName = (text: string) =>
         .replace(/^[^@/]*@([^/:]+):/, "$1/")
         .replace(/(\.git)?\/*$/, "");
 
-interface RepositoryChange {
-    repositories?: string[];
-    descriptions?: string[];
-    dry_run?: boolean;
+/** Reads a line of `NAME` or `NAME: what belongs there`. */
+export function entryIn(line: string): { name: string; description?: string } {
+    const [, given = line, description] = /^(.*?):(?:\s+(.*))?$/.exec(line.trim()) ?? [];
+    return { name: repositoryName(given), description };
 }
-
-/** Reads lines of `NAME` or `NAME: what belongs there`. */
-export function entriesOf(text: string): RepositoryChange {
-    const repositories: string[] = [];
-    const descriptions: string[] = [];
-    for (const line of splitLines(text)) {
-        const [, given = line, sentence] = /^(.*?):(?:\s+(.*))?$/.exec(line) ?? [];
-        const name = repositoryName(given);
-        repositories.push(name);
-        if (sentence) descriptions.push(`${name}=${sentence}`);
-    }
-    return { repositories, descriptions };
-}
-
-/** Saves the list. The first attempt fails with the names of the active projects that it would stop sharing. */
-export function useSaveRepositories(): (change: RepositoryChange) => Promise<void> {
-    const named = useRef("");
-    return async (change) => {
-        const names = (await setRepositories({ ...change, dry_run: true })).no_longer_shared?.join(", ");
-        if (names && names !== named.current) {
-            named.current = names;
-            throw new Error(`New work in these active projects would be personal: ${names}. Add them, or save again.`);
-        }
-        await setRepositories(change);
-    };
-}
-
-export const setRepositories = (body: RepositoryChange) =>
-    request<Team>("PUT", "api/admin/team/repositories", { body });
 
 export const setAdministrator = (id: string, isOne: boolean) =>
     request<Team>(

@@ -5,6 +5,7 @@ import { count, formatNumber, words } from "../ui/format.ts";
 import { ErrorNotice, Spinner } from "../ui/states.tsx";
 import { Table } from "../ui/Table.tsx";
 import { useWorkspace } from "../workspace.ts";
+import { projectsOfRefusal, Readers } from "./Readers.tsx";
 import { send, type Outcome } from "./send.ts";
 
 const FILE_MIB_MAX = 512;
@@ -37,6 +38,7 @@ export function Import() {
     const action = useAction();
     // A preview is valid only for the file and options that it was made with.
     const current = result?.settings === settings ? result : undefined;
+    const refused = projectsOfRefusal(action.error);
     const set = (changes: Partial<Settings>) => setSettings({ ...settings, ...changes });
 
     const submit = (applied: boolean) =>
@@ -85,7 +87,9 @@ export function Import() {
                 Skip links to missing memories instead of rejecting the file
             </Checkbox>
             {current && <Report outcome={current.outcome} applied={current.applied} />}
-            <ErrorNotice error={action.error} />
+            {current?.applied === false && <Readers projects={current.outcome.projects} />}
+            {refused && <Readers projects={refused} isRefused />}
+            <ErrorNotice error={!refused && action.error} />
             <div class="row">
                 <button
                     type="button"

@@ -17,6 +17,8 @@ export interface Settings {
 export interface Outcome {
     memories?: ImportReport;
     conversations?: { count: number; written: number; known: number; extracted: number; warnings: string[] };
+    /** Where its records go. An empty name stands for those without a project. */
+    projects: string[];
     skipped: Pick<Converted, "skipped" | "skipped_count">;
 }
 
@@ -87,9 +89,15 @@ export async function send(
 ): Promise<Outcome> {
     onProgress(`Uploading and checking ${file.name}…`);
     const converted = await convert(file, settings);
-    const outcome: Outcome = { skipped: converted };
-    if (converted.file ?? !converted.conversations)
+    const outcome: Outcome = {
+        skipped: converted,
+        projects: converted.conversations?.map(({ project }) => project) ?? [],
+    };
+    if (converted.file ?? !converted.conversations) {
         outcome.memories = await importMemories(file, converted, settings, dry_run);
+        const named = ("hash_verified" in outcome.memories && outcome.memories.projects) || [""];
+        outcome.projects.push(...(settings.project ? [settings.project] : named));
+    }
     if (!converted.conversations) return outcome;
     const sums = { count: converted.conversations.length, written: 0, known: 0, extracted: 0 };
     const warnings = new Set<string>();

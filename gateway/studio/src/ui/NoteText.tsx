@@ -1,5 +1,6 @@
 // A note as it was stored. Markdown would make other text of `rm tmp/*.log build/*.o`, so only fenced code and tables are rendered.
 import type { ComponentChildren } from "preact";
+import { highlight } from "./highlight.tsx";
 
 const FENCE = /^ {0,3}(`{3,}|~{3,})[^`]*$/;
 
@@ -63,13 +64,13 @@ function tableAt(lines: string[], start: number): Found {
     ];
 }
 
-export function NoteText({ text }: { text: string }) {
+export function NoteText({ text, matcher }: { text: string; matcher?: RegExp }) {
     const lines = text.split(/\r?\n/);
     const blocks: ComponentChildren[] = [];
     let plainFrom = 0;
     const addPlain = (end: number) => {
         const plain = lines.slice(plainFrom, end).join("\n");
-        if (plain.trim()) blocks.push(<p class="text">{plain}</p>);
+        if (plain.trim()) blocks.push(<p class="text">{highlight(plain, matcher)}</p>);
     };
     for (let at = 0; at < lines.length;) {
         const [end, block] = codeAt(lines, at) ?? tableAt(lines, at) ?? [at + 1];
@@ -81,5 +82,5 @@ export function NoteText({ text }: { text: string }) {
         at = end;
     }
     addPlain(lines.length);
-    return <div class="markdown note-text">{blocks}</div>;
+    return <div class="markdown">{blocks}</div>;
 }

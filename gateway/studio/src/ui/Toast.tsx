@@ -16,6 +16,7 @@ const UNDO_SHOWN_MS = 15_000;
 export function Toast({ notice }: { notice?: Notice }) {
     const [expired, setExpired] = useState<Notice>();
     const [held, setHeld] = useState<Notice>();
+    const [attempted, setAttempted] = useState<Notice>();
     const action = useWrite();
     useEffect(() => {
         if (held === notice) return;
@@ -23,7 +24,12 @@ export function Toast({ notice }: { notice?: Notice }) {
         return () => clearTimeout(timer);
     }, [notice, held]);
     const { message, undo } = (notice !== expired && notice) || {};
-    const takeBack = !!undo && (() => action.run(undo));
+    const takeBack =
+        !!undo &&
+        (() => {
+            setAttempted(notice);
+            action.run(undo);
+        });
     useShortcut("z", takeBack);
     const [hold, release] = [() => setHeld(notice), () => setHeld(undefined)];
     return (
@@ -43,7 +49,7 @@ export function Toast({ notice }: { notice?: Notice }) {
                     >
                         Undo
                     </button>
-                    <ErrorNotice error={action.error} />
+                    <ErrorNotice error={attempted === notice && action.error} />
                 </>
             )}
         </div>

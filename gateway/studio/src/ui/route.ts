@@ -2,7 +2,22 @@
 import { useEffect, useState } from "preact/hooks";
 
 /** What is open within a page. */
-const DETAILS = ["person", "q", "memory", "link", "session", "of", "turn", "show", "source", "document"] as const;
+const DETAILS = [
+    "person",
+    "q",
+    "memory",
+    "link",
+    "session",
+    "of",
+    "turn",
+    "show",
+    "source",
+    "document",
+    "heading",
+    "by",
+    "days",
+    "order",
+] as const;
 
 export type Route = Partial<Record<"page" | "project" | (typeof DETAILS)[number], string>>;
 
@@ -31,11 +46,11 @@ export function toPage(page: string, project = ""): Route {
     return { ...Object.fromEntries(DETAILS.map((name) => [name, ""])), page, project };
 }
 
-/** A project's contents and the graph both have an inspector. */
+/** A project's contents, the search and the graph each have an inspector. */
 export function toMemory(id?: string): Route {
     const page = pageOf(currentRoute());
     const list = page === "project" || page === "contents" ? "contents" : "memories";
-    return { page: page === "graph" ? page : list, memory: id, link: "" };
+    return { page: page === "graph" || page === "search" ? page : list, memory: id, link: "" };
 }
 
 /** `label` is the page's path, or the label of one of its sections. */

@@ -1,4 +1,7 @@
 import { useState } from "preact/hooks";
+import type { Key } from "../../api/types.ts";
+import { useLoad } from "../../ui/async.ts";
+import { loadKeys } from "../KeysPage.tsx";
 import { SelectField, TextField } from "../../ui/fields.tsx";
 import { Events, type Query } from "./Events.tsx";
 import { VerifyDialog } from "./VerifyDialog.tsx";
@@ -9,12 +12,20 @@ const NO_FILTERS = { type: "", actor_id: "", resource_id: "", status: "", since:
 
 type Form = typeof NO_FILTERS & { tenant_id: string };
 
-function queryOf(form: Form): Query {
+/** The log names a key, and a person may have several. */
+const choiceOf = ({ person, name, key_id }: Key) => `${person?.name ?? name} · ${key_id}`;
+
+function actorOf(typed: string, keys: Key[]): string {
+    const named = keys.filter((key) => choiceOf(key) === typed || key.person?.name === typed);
+    return named.length === 1 ? (named[0]?.key_id ?? typed) : typed;
+}
+
+function queryOf(form: Form, keys: Key[] = []): Query {
     const time = (local: string, extraMs = 0) => local && new Date(Date.parse(local) + extraMs).toISOString();
     return {
         tenant_id: form.tenant_id.trim(),
         type: form.type.trim(),
-        actor_id: form.actor_id.trim(),
+        actor_id: actorOf(form.actor_id.trim(), keys),
         resource_id: form.resource_id.trim(),
         status: form.status,
         since: time(form.since),
@@ -30,9 +41,11 @@ export function AuditPage({ tenants }: { tenants: string[] }) {
     });
     const [applied, setApplied] = useState({ query: queryOf(form), run: 0 });
     const [verifying, setVerifying] = useState(false);
+    const keys = useLoad(loadKeys).data?.keys.filter((key) => key.tenant_id === form.tenant_id.trim()) ?? [];
+    const nameOf = (actor: string) => keys.find(({ key_id }) => key_id === actor.replace(/^key:/, ""))?.person?.name;
     const apply = (next: Form) => {
         setForm(next);
-        setApplied({ query: queryOf(next), run: applied.run + 1 });
+        setApplied({ query: queryOf(next, keys), run: applied.run + 1 });
     };
     const field = (label: string, name: keyof Form) => ({
         label,
@@ -57,7 +70,11 @@ export function AuditPage({ tenants }: { tenants: string[] }) {
             >
                 <TextField {...field("Tenant", "tenant_id")} suggestions={tenants} required />
                 <TextField {...field("Event type", "type")} placeholder="graph.node.deleted" />
-                <TextField {...field("Actor", "actor_id")} placeholder="Key ID or user:NAME" />
+                <TextField
+                    {...field("Actor", "actor_id")}
+                    placeholder="A name, a key ID or user:NAME"
+                    suggestions={keys.map(choiceOf)}
+                />
                 <TextField {...field("Resource ID", "resource_id")} />
                 <SelectField<string> {...field("Status", "status")} options={STATUSES} />
                 <TextField {...field("From", "since")} type="datetime-local" />
@@ -69,7 +86,7 @@ export function AuditPage({ tenants }: { tenants: string[] }) {
                     <button class="primary">Show events</button>
                 </div>
             </form>
-            <Events key={applied.run} query={applied.query} />
+            <Events key={applied.run} query={applied.query} nameOf={nameOf} />
             {verifying && <VerifyDialog tenant={applied.query.tenant_id} onClose={() => setVerifying(false)} />}
         </main>
     );

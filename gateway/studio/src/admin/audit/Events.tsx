@@ -13,7 +13,7 @@ const PAGE_SIZE = 50;
 export type Query = AuditQuery & { tenant_id: string };
 
 /** The events that match a query, newest first and one page at a time. */
-export function Events({ query }: { query: Query }) {
+export function Events({ query, nameOf }: { query: Query; nameOf: (actor: string) => string | undefined }) {
     /** The cursors of the pages that led to this one. */
     const [cursors, setCursors] = useState<string[]>([]);
     const [opened, setOpened] = useState<AuditEvent>();
@@ -54,7 +54,12 @@ export function Events({ query }: { query: Query }) {
                     events.length ? (
                         <Table label="Audit events" columns={["Event", "Time", "Type", "Actor", "Resource", "Status"]}>
                             {events.map((event) => (
-                                <EventRow key={event.event_id} event={event} onOpen={() => setOpened(event)} />
+                                <EventRow
+                                    key={event.event_id}
+                                    event={event}
+                                    actor={nameOf(event.actor_id)}
+                                    onOpen={() => setOpened(event)}
+                                />
                             ))}
                         </Table>
                     ) : next ? (
@@ -69,7 +74,7 @@ export function Events({ query }: { query: Query }) {
     );
 }
 
-function EventRow({ event, onOpen }: { event: AuditEvent; onOpen: () => void }) {
+function EventRow({ event, actor, onOpen }: { event: AuditEvent; actor?: string; onOpen: () => void }) {
     const { calls = 0, unlisted_ids = 0 } = event.metadata;
     const more = event.resource_ids.length - 1 + unlisted_ids;
     return (
@@ -88,7 +93,10 @@ function EventRow({ event, onOpen }: { event: AuditEvent; onOpen: () => void }) 
                     </small>
                 )}
             </td>
-            <td>{event.actor_id || "system"}</td>
+            <td>
+                {actor ?? (event.actor_id || "system")}
+                {actor && <small>{event.actor_id}</small>}
+            </td>
             <td>
                 <code>{event.resource_id || "–"}</code>
                 {more > 0 && <small>and {formatNumber(more)} more</small>}
