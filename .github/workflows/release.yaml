@@ -1,4 +1,4 @@
-# Publishes a release when a tag such as v1.2.3 is pushed: docs/develop/releasing.md. Started by hand or by the schedule, it is a trial
+# Publishes a release when a tag such as v1.2.3 is pushed: docs/develop/compatibility.md. Started by hand or by the schedule, it is a trial
 # that builds all and publishes nothing. Each job runs one script, and only moves files to and from it.
 name: release
 on:

@@ -27,7 +27,7 @@ class Files(Case):
 
     def test_dashboards_are_up_to_date_and_use_documented_metrics(self) -> None:
         run(sys.executable, DEPLOY / "grafana/generate.py", self.dir)
-        page = (ROOT / "docs/operate/monitoring.md").read_text()
+        page = (ROOT / "docs/reference/metrics.md").read_text()
         self.assertEqual([path.name for path in DASHBOARDS], sorted(path.name for path in self.dir.iterdir()))
         for path in DASHBOARDS:
             self.assertEqual(path.read_text(), (self.dir / path.name).read_text(), "run deploy/grafana/generate.py")

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Each job of .github/workflows is one script of this folder, so that it also runs on a developer's machine. They all source this.
-# docs/develop/releasing.md lists them.
+# docs/develop/compatibility.md lists them.
 set -euo pipefail
 # shellcheck source=scripts/env.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../env.sh"

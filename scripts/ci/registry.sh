@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # usage: [RELEASE_TAG=v1.2.3] scripts/ci/registry.sh pypi|npm|helm|image PACKAGES
-# Uploads one package of a release to its registry, if there is a tag and that registry's credential is set. docs/develop/releasing.md
+# Uploads one package of a release to its registry, if there is a tag and that registry's credential is set. docs/develop/compatibility.md
 # names the variables.
 set -euo pipefail
 # shellcheck source=scripts/ci/common.sh

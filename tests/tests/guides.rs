@@ -9,7 +9,7 @@ use crate::deploying_page::{pasted, run};
 
 /// The page for agents, cut before each of the headings.
 fn parts(headings: &[&str]) -> Result<Vec<String>> {
-    let mut rest = std::fs::read_to_string(workspace::root().join("docs/guide/shared-projects.md"))?;
+    let mut rest = std::fs::read_to_string(workspace::root().join("docs/guide/agents.md"))?;
     let mut parts = Vec::new();
     for heading in headings {
         let start = rest.find(heading).with_context(|| format!("no heading {heading}"))?;

@@ -316,7 +316,7 @@ fn a_certificate_of_a_day_has_one_condition_once_something_is_wrong() {
 #[test]
 fn the_reference_page_has_the_tables_of_the_kinds() {
     const HEADER: &str = "| Name | Meaning | Remedy | Alert |\n|---|---|---|---|\n";
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/operate/conditions.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/operate/alerts.md");
     let written = std::fs::read_to_string(path).unwrap();
     let parts = Vec::from_iter(written.split(HEADER));
     assert_eq!(parts.len(), 3, "one table for each severity");
@@ -341,7 +341,7 @@ fn the_reference_page_has_the_tables_of_the_kinds() {
     }
     assert!(
         page == written,
-        "docs/operate/conditions.md is stale: run make generate"
+        "docs/operate/alerts.md is stale: run make generate"
     );
 }
 

@@ -94,7 +94,7 @@ fn render() -> String {
     let mut page = format!(
         "# Tool reference\n\n\
          Generated from the operation registry by `{COMMAND}`; do not edit.\n\n\
-         See [Storing memories](../guide/memory-semantics.md) for examples, and [MCP](mcp.md) for paths, pagination, times\n\
+         See [Storing memories](../guide/storing.md) for examples, and [MCP](mcp.md) for paths, pagination, times\n\
          and errors.\n\n\
          * The size of a string is in bytes of UTF-8, and an optional one is empty by default. Unknown fields are refused.\n\
          * *Hidden* fields and other names are accepted for programs written for the original Waggle, but not listed to clients.\n\

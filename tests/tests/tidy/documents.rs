@@ -65,7 +65,7 @@ fn every_error_code_has_a_page_and_every_page_a_code() -> Result<()> {
 #[test]
 fn every_metric_is_documented_and_every_documented_one_is_set() -> Result<()> {
     let page =
-        fs::read_to_string(root().join("docs/operate/monitoring.md")).context("read docs/operate/monitoring.md")?;
+        fs::read_to_string(root().join("docs/reference/metrics.md")).context("read docs/operate/monitoring.md")?;
     let rules = fs::read_to_string(root().join("deploy/prometheus/alerts.yaml")).context("read the alert rules")?;
     let (documented, alerted) = (metrics(&page, '`'), metrics(&rules, ' '));
     let mut set = BTreeSet::new();
@@ -74,7 +74,7 @@ fn every_metric_is_documented_and_every_documented_one_is_set() -> Result<()> {
     }
     let mut problems: Vec<String> = set
         .difference(&documented)
-        .map(|name| format!("docs/operate/monitoring.md does not have {name}"))
+        .map(|name| format!("docs/reference/metrics.md does not have {name}"))
         .collect();
     let unknown = documented.union(&alerted).filter(|name| {
         let name = name.trim_end_matches("_bucket");

@@ -9,7 +9,7 @@ use waggle_tests::workspace::root;
 
 use super::repository::read;
 
-const PAGE: &str = "docs/operate/monitoring.md";
+const PAGE: &str = "docs/reference/metrics.md";
 const HEADER: &str = "| Metric | Meaning |\n|---|---|\n";
 /// The file of each table, in the order of the page.
 const SOURCES: [&str; 4] = [
