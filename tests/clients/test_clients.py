@@ -150,13 +150,14 @@ class Clients(unittest.TestCase):
 
         self.assertIn(RULE, last_request(command, "Hoist the sails."))
         resumed = last_request(resume, "Reef the sails.")
-        self.assertIn("Hoist the sails.", resumed)
+        self.assertIn(ANSWER, resumed, "the client has not resumed")
         self.assertIn(RULE, resumed)
         if compact:
             self.model.fills_context = True
             self.call(*resume, compact, cwd=repository)
             compacted = last_request(resume, "Drop the anchor.")
-            self.assertLess(compacted.count(ANSWER), 3, "the client has not compacted")
+            # Codex keeps the prompts, and Pi has the scripted answer in its summaries.
+            self.assertTrue(compacted.count(ANSWER) < 3 or "Reef the sails." not in compacted, "the client has not compacted")
             self.assertIn(RULE, compacted)
         # The line with which a conversation starts is for the person alone.
         if client != "opencode":
