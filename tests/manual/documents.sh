@@ -32,6 +32,10 @@ mkdir -p wiki/hr Downloads
 printf '# Sick leave\n\nTell your manager before ten.\n' > wiki/hr/leave.md
 printf '# Contacts\n\nAt night, call Hana on 555 0142.\n' > wiki/hr/contacts.md
 printf '# Parking\n\nPark behind the warehouse.\n' > wiki/parking.md
+# Hidden files and drafts do not count among the pages read.
+mkdir wiki/.private
+printf '# Salaries\n\nHana gets a rise.\n' | tee wiki/.private/pay.md > wiki/.notes.md
+printf -- '---\ndraft: true\n---\n# Move\n\nThe office moves in May.\n' > wiki/move.md
 
 # A reader has a terminal, and answers questions with "y".
 waggle() {
