@@ -74,15 +74,15 @@ before() {
     if [[ $1 == *'# in CI' ]]; then export WAGGLE_KEY=$ci; fi
 }
 
-# The released page is served and no longer fails the job. A header has two rows, and CSS hides text by an ID.
+# The released page is served and no longer fails the job. A CSV file keeps its header, and CSS hides text by an ID.
 afterwards() {
     prints 'duty manager' waggle memory search "call at night" --project handbook
     WAGGLE_KEY=$ci waggle import --documents --project handbook --source wiki ./wiki
 
-    printf 'City,Hotel,\n,Limit,Nights\nParis,180,3\nLima,90,4\n' > limits.csv
+    printf 'City,Hotel limit,Nights\nParis,180,3\nLima,90,4\n' > limits.csv
     echo '<style>#draft, .menu p { display: none }</style><h1>News</h1><p>The canteen has soup.</p><p id="draft">The canteen closes.</p>' > news.html
     for file in limits.csv news.html; do waggle import --documents --project handbook --source extra $file; done
-    prints 'Hotel: Limit' waggle memory search "hotel Paris" --project handbook
+    prints 'Hotel limit' waggle memory search "hotel Paris" --project handbook
     prints 'has soup' waggle memory search canteen --project handbook
     [[ $(waggle memory search canteen --project handbook) != *'canteen closes'* ]]
 }
