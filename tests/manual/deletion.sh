@@ -70,7 +70,7 @@ ben_finds() { prints "$1" assistant "$ben" query_graph "{\"project\": \"shop\", 
 
 day=Monday
 before() {
-    unset WAGGLE_KEY WAGGLE_ADMIN_URL
+    unset WAGGLE_KEY
     case $1 in
         *Dmitri*)
             if [ $day = Monday ]; then
@@ -82,17 +82,13 @@ before() {
             fi
             export WAGGLE_KEY=$ben
             ;;
-        *'# operator')
-            WAGGLE_KEY=$(cat data/secrets/operator-key)
-            export WAGGLE_KEY WAGGLE_ADMIN_URL=http://127.0.0.1:7701
-            ;;
     esac
 }
 
 # The page's table of what else is hidden, with another name, and a request without a quote.
 afterwards() {
     local handle
-    unset WAGGLE_KEY WAGGLE_ADMIN_URL
+    unset WAGGLE_KEY
     chat "$ana" "Remember, Viktor is joining the support team in June."
     chat "$ana" "Olga is joining the support team in June."
     chat "$ana" "Viktor starts this summer."
