@@ -339,10 +339,7 @@ fn the_reference_page_has_the_tables_of_the_kinds() {
         std::fs::write(path, &page).unwrap();
         return;
     }
-    assert!(
-        page == written,
-        "docs/operate/alerts.md is stale: run make generate"
-    );
+    assert!(page == written, "docs/operate/alerts.md is stale: run make generate");
 }
 
 #[test]

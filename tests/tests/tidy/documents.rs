@@ -65,7 +65,7 @@ fn every_error_code_has_a_page_and_every_page_a_code() -> Result<()> {
 #[test]
 fn every_metric_is_documented_and_every_documented_one_is_set() -> Result<()> {
     let page =
-        fs::read_to_string(root().join("docs/reference/metrics.md")).context("read docs/operate/monitoring.md")?;
+        fs::read_to_string(root().join("docs/reference/metrics.md")).context("read docs/reference/metrics.md")?;
     let rules = fs::read_to_string(root().join("deploy/prometheus/alerts.yaml")).context("read the alert rules")?;
     let (documented, alerted) = (metrics(&page, '`'), metrics(&rules, ' '));
     let mut set = BTreeSet::new();
