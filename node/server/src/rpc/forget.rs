@@ -87,6 +87,45 @@ pub(super) async fn hide_repetitions(call: &Call, id: MemoryId) -> Result<(), Ca
     plan.propose_spans(call).await
 }
 
+/// The memories that rest on a reply's repetition of moved memories. They would go on saying it to the former readers.
+#[derive(Default)]
+pub(super) struct Echoes {
+    /// They were only extracted from that repetition, and say the same.
+    pub(super) to_delete: Vec<MemoryId>,
+    /// They say something else too, or somebody has vouched for them.
+    pub(super) kept: Vec<MemoryId>,
+}
+
+/// Precedes the move of memories to fewer readers.
+pub(super) async fn hide_moved(call: &Call, moved: Vec<MemoryId>) -> Result<Echoes, CallError> {
+    let ids = moved.clone();
+    let memories = call.read(move |_, rows| Ok(Vec::from_iter(ids.iter().filter_map(|id| rows.memory(*id)))));
+    let mut plan = Plan::new(call);
+    plan.is_move = true;
+    let mut statements = Statements::default();
+    for memory in memories.await? {
+        statements.add(&memory.content, 1);
+        plan.hide_repetitions(call, &memory).await?;
+    }
+    plan.complete(call, Vec::new()).await?;
+
+    let derived = std::mem::take(&mut plan.command.memories);
+    let mut resting = [derived.clone(), std::mem::take(&mut plan.kept)].concat();
+    resting.retain(|id| !moved.contains(id));
+    let readable = call.read(move |_, rows| Ok(Vec::from_iter(resting.iter().filter_map(|id| rows.memory(*id)))));
+    let mut echoes = Echoes::default();
+    for memory in readable.await? {
+        let matches = statements.matches(call, &memory.content, plan.has_time(call)).await;
+        if derived.contains(&memory.id) && matches.iter().any(|found| found.likeness >= plan::FURTHER_MIN) {
+            echoes.to_delete.push(memory.id);
+        } else {
+            echoes.kept.push(memory.id);
+        }
+    }
+    plan.propose_spans(call).await?;
+    Ok(echoes)
+}
+
 /// The live items among those that an agent has named.
 fn find(rows: TenantRows<'_>, named: &[MemoryId]) -> Result<(Vec<Memory>, Vec<Turn>), CallError> {
     let mut memories = Vec::new();

@@ -29,7 +29,7 @@ use crate::guards::access::WriteAccess;
 /// The likeness from which a sentence says what a statement says. Beside a sentence that is known to say it, another is more often a
 /// further fact on the same subject, and needs the second value.
 pub(super) const LIKENESS_MIN: f32 = 0.55;
-const FURTHER_MIN: f32 = 0.75;
+pub(super) const FURTHER_MIN: f32 = 0.75;
 /// The replies that are compared for one memory.
 const REPLIES_MAX: usize = 2_000;
 /// After this, one call compares only words, so that a slow model cannot stop a deletion.
@@ -54,6 +54,8 @@ pub(super) struct Plan {
     sources: Vec<TurnId>,
     /// The deletion has no reason, so it takes only what came from the named turns.
     pub(super) is_plain: bool,
+    /// The memory moves to fewer readers, so the replies to a colleague count like those to the caller.
+    pub(super) is_move: bool,
     pub(super) exchanges: Known,
     /// On the monotonic clock.
     began: Duration,
@@ -162,6 +164,7 @@ impl Plan {
             kept_turns: Vec::new(),
             sources: Vec::new(),
             is_plain: false,
+            is_move: false,
             exchanges: Known::default(),
             began: call.engine.clock.monotonic(),
         }
@@ -249,7 +252,7 @@ impl Plan {
             };
             for found in statements.matches(call, &reply.text, self.has_time(call)).await {
                 if found.likeness >= floor {
-                    if call.is_own(&reply.author) && !self.is_plain {
+                    if self.is_move || (call.is_own(&reply.author) && !self.is_plain) {
                         self.own_words.push((reply.id, found.range.clone()));
                     }
                     add_span(

@@ -25,6 +25,7 @@ use waggle_proto::wire::{self, StoreMemoryReply, StoreMemoryRequest};
 use crate::call::{Call, ReadAccess};
 use crate::error::CallError;
 use crate::guards::access::WriteAccess;
+use crate::rpc::forget::{Echoes, hide_moved};
 use crate::rpc::{transfer, views};
 
 /// Notes of one move.
@@ -100,27 +101,49 @@ pub(super) async fn handle(
     }
 
     // The replies that repeat a note stay where they are. They lose its words only if the note now has fewer readers than they have.
-    for id in plan.originals.iter().filter(|_| is_narrowed && !plan.is_exposed) {
-        let hidden = Box::pin(crate::rpc::forget::hide_repetitions(call, *id)).await;
-        hidden.map_err(CallError::after_a_part)?;
+    let mut echoes = Echoes::default();
+    if is_narrowed && !plan.is_exposed {
+        let found = Box::pin(hide_moved(call, plan.originals.clone())).await;
+        echoes = found.map_err(CallError::after_a_part)?;
     }
     // The state of the trash and of the feed is hidden from a caller who cannot read every project.
     let unfiltered = call.with_access(ReadAccess::WholeTenant);
     let has_peers = unfiltered.read_few(|_, rows| Ok(rows.feed_state().is_some())).await?;
-    let commands = if has_peers && !plan.is_exposed {
+    let mut commands = if has_peers && !plan.is_exposed {
         vec![recorded_removal(call, &plan, version, is_narrowed)]
     } else {
         removals(call, &plan, version)
     };
+    // They go last, because the removal of the originals may still be refused.
+    if !echoes.to_delete.is_empty() {
+        let mut command = Forget::new(call.tenant.clone());
+        command.memories.clone_from(&echoes.to_delete);
+        commands.push(TenantCommand::Forget(Box::new(command)));
+    }
     for command in commands {
         let removed = call.without_request().propose_always(command).await;
         removed.map_err(CallError::after_a_part)?;
     }
     let copy = plan.copies[0];
     let destination = project.to_owned();
-    let scope_note = unfiltered
+    let mut scope_note = unfiltered
         .read(move |_, rows| Ok(note_on(rows, &plan, &destination)))
         .await?;
+    for (ids, fate) in [
+        (
+            echoes.to_delete,
+            "only repeated it from an answer, and are in the trash",
+        ),
+        (
+            echoes.kept,
+            "came from an answer's repetition of it, and stay readable there",
+        ),
+    ] {
+        if !ids.is_empty() {
+            let ids = Vec::from_iter(ids.iter().map(ToString::to_string)).join(", ");
+            scope_note += &format!("; these memories {fate}: {ids}");
+        }
+    }
     call.read(move |engine, rows| {
         let stored = wire::StoredMemory {
             memory: Some(views::full_or_deleted(rows, copy, engine.now(rows))),
