@@ -10,7 +10,7 @@ use waggle_domain::cluster::people::PersonKind;
 use waggle_domain::governance::repositories::{ALL, THIS_SITE};
 
 use super::operation::{EndUsers, Entry, ProjectUse};
-use super::placement::{self, Placed};
+use super::placement;
 use crate::arguments::Arguments;
 use crate::auth::Caller;
 use crate::fault::Fault;
@@ -21,8 +21,6 @@ pub(super) struct Resolved<'a> {
     pub(super) caller: Cow<'a, Caller>,
     /// The call named the project `.all`.
     pub(super) is_for_team: bool,
-    /// About the project.
-    pub(super) warning: Option<String>,
 }
 
 /// Also replaces the argument `project` by the name under which it is stored.
@@ -54,11 +52,11 @@ pub(super) async fn resolve<'a>(
     }
     let mut placed = place(app, &caller, entry, bounded, arguments).await?;
     if is_for_team && (entry.has_turns || arguments.contains_key("transcript")) {
-        placed.project = Some(ALL.to_owned());
-    } else if !is_for_team && !is_malformed && is_agent && stays_at_this_site(&caller, entry, &placed) {
-        placed.project = Some(THIS_SITE.to_owned());
+        placed = Some(ALL.to_owned());
+    } else if !is_for_team && !is_malformed && is_agent && stays_at_this_site(&caller, entry, placed.as_deref()) {
+        placed = Some(THIS_SITE.to_owned());
     }
-    if let Some(project) = placed.project {
+    if let Some(project) = placed {
         refuse_if_recorded(app, &caller, &project).await?;
         // An import copies records from other projects, and must notice that their IDs are taken.
         if entry.project_use != ProjectUse::Imports
@@ -84,16 +82,12 @@ pub(super) async fn resolve<'a>(
     if caller.identity.end_user.is_none() && !covers_all && !is_all_users(&named) {
         caller.to_mut().identity.hides_end_users = true;
     }
-    Ok(Resolved {
-        caller,
-        is_for_team,
-        warning: placed.warning,
-    })
+    Ok(Resolved { caller, is_for_team })
 }
 
 /// A model has chosen what a service stores, and has named no project. No rule for another site may send that.
-fn stays_at_this_site(caller: &Caller, entry: &Entry, placed: &Placed) -> bool {
-    let has_project = placed.project.as_deref().is_some_and(|name| !name.trim().is_empty());
+fn stays_at_this_site(caller: &Caller, entry: &Entry, placed: Option<&str>) -> bool {
+    let has_project = placed.is_some_and(|name| !name.trim().is_empty());
     entry.project_use == ProjectUse::Stores && caller.kind() == Some(PersonKind::Service) && !has_project
 }
 
@@ -118,13 +112,13 @@ async fn place(
     entry: &Entry,
     bounded: bool,
     arguments: &Arguments,
-) -> Result<Placed, Fault> {
+) -> Result<Option<String>, Fault> {
     let given = match arguments.get("project") {
-        _ if entry.is_admin() || entry.field("project").is_none() => return Ok(Placed::default()),
+        _ if entry.is_admin() || entry.field("project").is_none() => return Ok(None),
         Some(Value::String(project)) => Some(project.clone()),
         None | Some(Value::Null) => None,
         // Validation refuses it.
-        Some(_) => return Ok(Placed::default()),
+        Some(_) => return Ok(None),
     };
     let purpose = match entry.project_use {
         ProjectUse::Selects if bounded => ProjectUse::SelectsBounded,

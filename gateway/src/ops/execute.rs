@@ -106,11 +106,8 @@ async fn run(
     let asked_project = text_of(&arguments, "project").to_owned();
     let private = screening::screen(entry, &mut arguments)?;
     let is_agent = surface == Surface::Agent;
-    let Resolved {
-        caller,
-        is_for_team,
-        warning,
-    } = Box::pin(audience::resolve(app, caller, entry, is_agent, bounded, &mut arguments)).await?;
+    let Resolved { caller, is_for_team } =
+        Box::pin(audience::resolve(app, caller, entry, is_agent, bounded, &mut arguments)).await?;
     let caller = &*caller;
     let format = agent::choose_format(entry, surface, &mut arguments);
     // Programs read pages of any size; models do not.
@@ -183,7 +180,6 @@ async fn run(
     reply
         .answer
         .warn(Box::pin(members::rename_warning(&cx, &asked_project)).await);
-    reply.answer.warn(warning);
     reply.answer.warn(private);
     reply
         .answer

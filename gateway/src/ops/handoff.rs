@@ -94,7 +94,7 @@ impl Handoff {
         scope.project = if is_for_team {
             ALL.to_owned()
         } else {
-            placed.project.unwrap_or_default()
+            placed.unwrap_or_default()
         };
         if let Some(entered) = super::audience::restricted_entered(cx.app, cx.caller, &scope.project).await? {
             scope.project = entered;
@@ -138,7 +138,7 @@ impl Handoff {
         let mut warnings = ignored.warnings();
         warnings.extend(scope.session_id.is_empty().then(|| NO_SESSION.to_owned()));
         warnings.extend(judged.warnings);
-        warnings.extend(node_warnings(&reply).into_iter().chain(placed.warning));
+        warnings.extend(node_warnings(&reply));
         warnings.extend(
             (while_absent > 0)
                 .then(|| format!("{while_absent} messages were said while you were removed, and are not stored")),

@@ -278,7 +278,7 @@ fn reply(mut context: AgentContext, lines: impl Iterator<Item = ContextLine>) ->
 
 async fn readers(cx: &Context<'_>, project: &str) -> &'static str {
     match Box::pin(place(cx.app, cx.caller, ProjectUse::Stores, Some(project.to_owned()))).await {
-        Ok(placed) if placed.project.as_deref().and_then(person_of).is_some() => "you",
+        Ok(placed) if placed.as_deref().and_then(person_of).is_some() => "you",
         // The hooks may fall back to another name, so nothing can be promised.
         Ok(_)
             if cx

@@ -20,28 +20,13 @@ use crate::state::App;
 /// How long a read that needs no leader waits for one to look a name up.
 const BOUNDED_LOOKUP_TIME: Duration = Duration::from_millis(500);
 
-#[derive(Default)]
-pub(super) struct Placed {
-    /// `None` if the call has no project.
-    pub(super) project: Option<String>,
-    pub(super) warning: Option<String>,
-}
-
-impl From<String> for Placed {
-    fn from(project: String) -> Self {
-        Self {
-            project: Some(project),
-            warning: None,
-        }
-    }
-}
-
+/// `None` if the call has no project.
 pub(super) async fn place(
     app: &App,
     caller: &Caller,
     purpose: ProjectUse,
     given: Option<String>,
-) -> Result<Placed, Fault> {
+) -> Result<Option<String>, Fault> {
     let mut project = given.clone().unwrap_or_default();
     caller.resolve_project(&mut project)?;
     let key = name_key(&project);
@@ -53,12 +38,9 @@ pub(super) async fn place(
         ));
     }
     if key == ALL {
-        return Ok(String::new().into());
+        return Ok(Some(String::new()));
     }
-    let unchanged = |project: String| Placed {
-        project: (given.is_some() || !project.is_empty()).then_some(project),
-        warning: None,
-    };
+    let unchanged = |project: String| (given.is_some() || !project.is_empty()).then_some(project);
     // Validation refuses a name that is too long.
     if (key.is_empty() && !matches!(purpose, ProjectUse::Stores | ProjectUse::Imports))
         || purpose == ProjectUse::Groups
@@ -76,28 +58,30 @@ pub(super) async fn place(
         if let Some(what) = other_case(app, caller, purpose, &project).await? {
             return Err(Fault::validation("project", what));
         }
-        return Ok(project.into());
+        return Ok(Some(project));
     }
     let (list, person) = (sharing.projects.list(), caller.person());
     let resolved = list.resolve(&project).to_owned();
     let is_stored = async |name: &str| Ok::<_, Fault>(stored_name(app, caller, purpose, name).await?.is_some());
     let own = person.as_ref().filter(|_| !list.admits(&resolved));
     let own = own.map(|person| personal_project(person, &resolved));
+    // The caller's searches show the personal project, so either choice could remove what they did not mean.
+    if let Some(own) = own.as_ref().filter(|_| removes)
+        && is_stored(own).await?
+        && (is_stored(&project).await? || is_stored(&resolved).await?)
+    {
+        let what = format!(
+            "a shared and a personal project have this name; name your own as {own}; for the shared one, use a service's key, or \
+             give only the session_id of your conversation"
+        );
+        return Err(Fault::validation("project", what));
+    }
     // A removal never takes another project than the one that is stored under its name.
     if removes && (own.is_some() || resolved != project) && is_stored(&project).await? {
-        let warning = match own {
-            Some(own) if is_stored(&own).await? => {
-                Some(format!("this was the shared project; your personal one is {own}"))
-            }
-            _ => None,
-        };
-        return Ok(Placed {
-            project: Some(project),
-            warning,
-        });
+        return Ok(Some(project));
     }
     if removes && own.is_none() {
-        return Ok(resolved.into());
+        return Ok(Some(resolved));
     }
     // A question to the handbook is the asker's own. Nobody else should find it there, or its answer.
     if let Some(person) = person
@@ -106,7 +90,7 @@ pub(super) async fn place(
         && sharing.access(&resolved) == Access::ReadOnly
         && !is_member(app, caller, &resolved).await?
     {
-        return Ok(personal_project(person, &resolved).into());
+        return Ok(Some(personal_project(person, &resolved)));
     }
     // A key's rules may name a project that has joined another since. The key goes on with that part, and gains no other.
     let right = if stores { Right::Write } else { Right::Read };
@@ -115,16 +99,16 @@ pub(super) async fn place(
         && rules.allows_project(right, &project)
         && is_stored(&project).await?
     {
-        return Ok(project.into());
+        return Ok(Some(project));
     }
     match own {
         // The node places each record of the file.
-        Some(_) if purpose == ProjectUse::Imports && given.is_none() => Ok(Placed::default()),
+        Some(_) if purpose == ProjectUse::Imports && given.is_none() => Ok(None),
         // What was shared under this name before there was a list stays within reach.
         Some(own) if !stores && !is_stored(&own).await? && (is_all_users(&key) || is_stored(&resolved).await?) => {
-            Ok(resolved.into())
+            Ok(Some(resolved))
         }
-        Some(own) => Ok(own.into()),
+        Some(own) => Ok(Some(own)),
         None if stores && caller.is_unclaimed() && !key.is_empty() && !list.admits(&resolved) => Err(not_listed()),
         None => Ok(unchanged(resolved)),
     }

@@ -168,6 +168,31 @@ async fn a_late_listing_tells_each_person_where_their_earlier_work_is() -> Resul
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_removal_by_a_name_that_two_projects_have_is_refused() -> Result<()> {
+    let team = Team::start().await?;
+    let admin = team.operator.hire("Admin", &ALL).await?;
+    team.policy("[repositories]\nshared = ['garden']\n").await?;
+    let shared = team.stayer.store("garden", "fact", "The roses need water").await?;
+    team.policy("[repositories]\nshared = ['shop']\n").await?;
+    let own = admin.store("garden", "fact", "The shed is locked").await?;
+
+    let clear = "POST /api/tools/clear_project";
+    let status = admin
+        .status(clear, json!({"project": "garden", "confirm": true}))
+        .await?;
+    assert_eq!(status, 400);
+    admin
+        .call(clear, json!({"project": own["project"], "confirm": true}))
+        .await?;
+    let kept = team
+        .stayer
+        .get(&format!("/api/graph/nodes/{}", text(&shared, "/id")))
+        .await?;
+    assert_eq!(kept["state"], "current");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_laptop_creates_an_applications_key_with_no_more_rights_than_the_tenants() -> Result<()> {
     let team = Team::start().await?;
     let mut laptop = team.operator.hire("Admin", &ALL).await?;
