@@ -1,4 +1,5 @@
 // A change says who will read it, and can be undone or asks first.
+import { readFileSync } from "node:fs";
 import type { Page } from "@playwright/test";
 import { Api, createKey, type Site } from "./dev-server.ts";
 import { file } from "./files.ts";
@@ -44,6 +45,40 @@ test("the set-up only adds, keeps a choice, and restricts before it invites", as
     await page.unroute("**/api/admin/invitations");
     await button(page, "Save and invite").click();
     await expect(page.getByRole("list", { name: "Invitations" })).toContainText("Ben");
+});
+
+test("the set-up describes a listed project, and asks before typed text is lost", async ({ page, dev, tenant }) => {
+    const ana = await administrator(dev, tenant, ["sales"]);
+    await signIn(page, ana, "#page=home");
+    await page.evaluate(() => (location.hash = "#page=setup"));
+    const projects = page.getByRole("textbox", { name: "Projects" });
+    await projects.pressSequentially("sales: Prices");
+    const asked: string[] = [];
+    page.on("dialog", (question) => {
+        asked.push(question.type());
+        void question.dismiss();
+    });
+    await page.evaluate(() => history.back());
+    await expect.poll(() => asked).toEqual(["confirm"]);
+    await expect(page).toHaveURL(/page=setup/);
+    await page.evaluate(() => location.reload());
+    await expect.poll(() => asked).toEqual(["confirm", "beforeunload"]);
+    await expect(projects).toHaveValue("sales: Prices");
+    await button(page, "Save and invite").click();
+    await page.getByRole("link", { name: "connect your own app" }).click();
+    await expect(page).toHaveURL(/page=home/);
+    expect(asked).toHaveLength(2);
+    expect(JSON.stringify(await ana.call("GET", "/api/admin/projects"))).toContain('"description":"Prices"');
+});
+
+test("an export of all projects names and offers those that it leaves out", async ({ page, dev, tenant }) => {
+    const ana = await administrator(dev, tenant, ["sales", "hr"]);
+    await ana.call("POST", "/api/admin/projects/members", { name: "hr", add: ["Ana"] });
+    await ana.call("POST", "/api/graph/nodes", { project: "hr", label: "Pay", content: "Pay rises in May." });
+    await signIn(page, ana, "#page=transfer");
+    await expect(page.getByText("leaves out every project that only members read")).toBeVisible();
+    const [download] = await Promise.all([page.waitForEvent("download"), button(page, "Export hr separately").click()]);
+    expect(readFileSync(await download.path(), "utf8")).toContain("Pay rises in May.");
 });
 
 test("an import names each project with its readers, and offers to list one", async ({ page, dev, tenant }) => {

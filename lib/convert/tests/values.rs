@@ -8,6 +8,13 @@ fn csv(text: &str) -> String {
 }
 
 #[test]
+fn underscores_are_escaped_only_where_they_would_be_emphasis() {
+    let text = csv("Name,Kind\n__init__,snake_case_name\n_id,Sign ____ here ____\n");
+    assert!(text.contains(r"| \_\_init__ | snake_case_name |"), "{text}");
+    assert!(text.contains("| _id | Sign ____ here ____ |"), "{text}");
+}
+
+#[test]
 fn a_csv_file_is_one_table_under_its_first_row_with_two_values() {
     let converted = read(
         "csv",

@@ -7,6 +7,7 @@ import { isSame, readersOf } from "../project/names.ts";
 import { projectName } from "../ui/format.ts";
 import { useAction, useLoad } from "../ui/async.ts";
 import { SelectField, TextField } from "../ui/fields.tsx";
+import { useTypedText } from "../ui/leaving.ts";
 import { href, toPage } from "../ui/route.ts";
 import { ErrorNotice } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
@@ -97,7 +98,7 @@ function followLines<T>(choices: (T | undefined)[], before: string[], after: str
     });
 }
 
-/** It only adds to `managed`, the projects that there are. Each of those is changed under its own Settings. */
+/** It only adds to `managed`, the projects that there are. Who reads one of those is changed under its own Settings. */
 export function Setup({ own, managed }: { own: PersonName; managed: ManagedProject[] }) {
     const { changed, names } = useWorkspace();
     const [name, setName] = useState(own.name === FIRST_ADMINISTRATOR ? "" : own.name);
@@ -106,6 +107,7 @@ export function Setup({ own, managed }: { own: PersonName; managed: ManagedProje
     const [invited, setInvited] = useState<Invited[]>([]);
     const [isDone, setDone] = useState(false);
     const action = useAction();
+    const typed = useTypedText();
     const done = useRef<Invited[]>([]);
     const [chosen, setChosen] = useState<(Sharing | undefined)[]>([]);
     const setText = (text: string) => {
@@ -145,6 +147,10 @@ export function Setup({ own, managed }: { own: PersonName; managed: ManagedProje
             if (description) changes.push({ action: "describe", name: project.name, description });
             if (sharing.access !== "open") changes.push(toChange(project.name, { ...sharing, members: [own.id] }));
         }
+        for (const { name: project, description } of lines.map(entryIn)) {
+            const known = listed.find((other) => isSame(other.name, project));
+            if (known && description) changes.push({ action: "describe", name: known.name, description });
+        }
         if (changes.length) await editProjects(changes);
         await request("PATCH", personPath(own.id), { body: { name } });
         await inviteAll(invitees, done.current, setInvited);
@@ -161,9 +167,10 @@ export function Setup({ own, managed }: { own: PersonName; managed: ManagedProje
             {!isDone && (
                 <form
                     class="card stack"
+                    onInput={typed.onInput}
                     onSubmit={(event) => {
                         event.preventDefault();
-                        action.run(save);
+                        action.run(() => typed.whileSaving(save));
                     }}
                 >
                     <TextField label="Your name" value={name} onChange={setName} required autofocus />
@@ -218,7 +225,8 @@ export function Setup({ own, managed }: { own: PersonName; managed: ManagedProje
             )}
             {isDone && (
                 <p>
-                    When you have copied the links, <a href={href(toPage("home"))}>connect your own app</a>.
+                    {invited.length ? "When you have copied the links, " : "Next, "}
+                    <a href={href(toPage("home"))}>connect your own app</a>.
                 </p>
             )}
         </main>

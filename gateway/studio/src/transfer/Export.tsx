@@ -7,7 +7,7 @@ import { ErrorNotice, Spinner } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
 
 const FORMATS = {
-    json: "JSON backup (complete)",
+    json: "JSON (every detail)",
     abhi: ".abhi (for other installations)",
     vault: "Markdown vault (editable)",
     graphml: "GraphML (for analysis tools)",
@@ -20,15 +20,18 @@ const SECRETS = { refuse: "Stop the export", redact: "Redact them" };
 const BLOB_LIFETIME_MS = 60_000;
 
 export function Export() {
-    const { project } = useWorkspace();
+    const { project, projects } = useWorkspace();
+    const restricted = projects.filter(
+        ({ access, name }) => !project && access === "restricted" && !name.includes("*"),
+    );
     const [format, setFormat] = useState<keyof typeof FORMATS>("json");
     const [secrets, setSecrets] = useState<keyof typeof SECRETS>("refuse");
     const [received, setReceived] = useState(0);
     const action = useAction();
 
-    const download = async () => {
+    const download = async (chosen: string) => {
         setReceived(0);
-        const response = await send("GET", "api/graph/export", { query: { format, project, secrets } });
+        const response = await send("GET", "api/graph/export", { query: { format, project: chosen, secrets } });
         const counter = new TransformStream<Uint8Array, Uint8Array>({
             transform(chunk, controller) {
                 setReceived((bytes) => bytes + chunk.length);
@@ -51,7 +54,11 @@ export function Export() {
     return (
         <>
             <p class="muted">
-                A consistent snapshot of {project ? `the project “${projectName(project)}”` : "all projects"}.
+                A consistent snapshot of{" "}
+                {project
+                    ? `the project “${projectName(project)}”`
+                    : "your personal memory and the projects that everybody reads"}
+                .{!project && " A file has no members, so it leaves out every project that only members read."}
             </p>
             <div class="columns">
                 <SelectField label="Format" options={FORMATS} value={format} onChange={setFormat} />
@@ -66,9 +73,24 @@ export function Export() {
             </div>
             <ErrorNotice error={action.error} />
             <div class="row">
-                <button type="button" class="primary" aria-disabled={action.busy} onClick={() => action.run(download)}>
+                <button
+                    type="button"
+                    class="primary"
+                    aria-disabled={action.busy}
+                    onClick={() => action.run(() => download(project))}
+                >
                     Download
                 </button>
+                {restricted.map(({ name }) => (
+                    <button
+                        key={name}
+                        type="button"
+                        aria-disabled={action.busy}
+                        onClick={() => action.run(() => download(name))}
+                    >
+                        Export {projectName(name)} separately
+                    </button>
+                ))}
                 {action.busy && <Spinner>Received {(received / 2 ** 20).toFixed(1)} MiB…</Spinner>}
             </div>
         </>

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useId, useLayoutEffect, useRef } from "preact/hooks";
 import { IconButton } from "./Icon.tsx";
+import { useTypedText } from "./leaving.ts";
 import { ErrorNotice } from "./states.tsx";
 import { useWrite } from "./write.ts";
 
@@ -42,13 +43,15 @@ interface FormProps extends Props {
 
 export function FormDialog({ submit, danger, onSubmit, children, ...props }: FormProps) {
     const action = useWrite(props.onClose);
+    const typed = useTypedText();
     return (
         <Dialog {...props}>
             <form
                 class="stack"
+                onInput={typed.onInput}
                 onSubmit={(event) => {
                     event.preventDefault();
-                    action.run(onSubmit);
+                    action.run(() => typed.whileSaving(onSubmit));
                 }}
             >
                 {children}

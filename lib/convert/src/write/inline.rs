@@ -168,9 +168,17 @@ pub(super) fn code(text: &str) -> String {
 pub(super) fn escape(text: &str, place: Place) -> String {
     let mut escaped = String::new();
     let mut previous = ' ';
-    let mut characters = text.chars().peekable();
-    while let Some(character) = characters.next() {
-        let next = characters.peek().copied().unwrap_or(' ');
+    let last_underscore = text.rfind('_').unwrap_or_default();
+    let mut opens_emphasis = false;
+    let mut characters = text.char_indices().peekable();
+    while let Some((at, character)) = characters.next() {
+        let next = characters.peek().map_or(' ', |(_, next)| *next);
+        // Markdown takes `__init__` for bold, but neither `snake_case` nor a form's blank.
+        if character == '_' && previous != '_' {
+            let rest = text[at..].trim_start_matches('_');
+            let may_close = last_underscore > text.len() - rest.len();
+            opens_emphasis = may_close && !previous.is_alphanumeric() && rest.starts_with(char::is_alphanumeric);
+        }
         let is_markup = match character {
             '*' | '`' => true,
             '\\' => next.is_ascii_punctuation() || next == ' ',
@@ -180,6 +188,7 @@ pub(super) fn escape(text: &str, place: Place) -> String {
             '!' => previous == '<',
             '%' => previous == '{',
             '(' => previous == ']',
+            '_' if opens_emphasis => true,
             '_' => place == Place::Heading && !(previous.is_alphanumeric() && next.is_alphanumeric()),
             '#' => place == Place::Heading && previous == ' ' && matches!(next, ' ' | '#'),
             _ => false,
