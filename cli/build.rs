@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 const ERROR_PAGES: &str = "../docs/errors";
-const OTHER_PAGES: [&str; 7] = [
+const OTHER_PAGES: [&str; 8] = [
     "../docs/guide/doctor.md",
+    "../docs/guide/signing-in.md",
     "../docs/operate/backup.md",
     "../docs/operate/certificates.md",
     "../docs/operate/failures.md",

@@ -48,11 +48,8 @@ fn the_readme_shows_what_the_hook_prints() {
         .expect("a briefing after the line that names the project");
 
     let readme = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../README.md")).expect("the README");
-    let shown = readme
-        .split("```")
-        .nth(1)
-        .and_then(|block| block.strip_prefix("text\n"));
-    let shown = shown.expect("its first block");
+    let shown = readme.split("```").find_map(|block| block.strip_prefix("text\n"));
+    let shown = shown.expect("its first block of text");
     assert_eq!(
         without_ages(shown),
         without_ages(printed),

@@ -28,6 +28,14 @@ struct Saved<Lines> {
     lines_omitted: usize,
 }
 
+impl<Lines> Saved<Lines> {
+    /// A clock that was set back must not prolong a copy's life.
+    fn has_expired(&self) -> bool {
+        let age = System::new().wall().0.saturating_sub(self.saved_at);
+        !(0..AGE_MAX).contains(&age)
+    }
+}
+
 /// Where one repository's page is kept for one server and credential.
 pub(super) struct SavedPage {
     file: PathBuf,
@@ -69,7 +77,7 @@ impl SavedPage {
 
     /// The page and its age, such as `5min` or `40h`.
     pub(super) fn load(&self) -> Option<(AgentContext, String)> {
-        let saved = read(&self.file)?;
+        let saved = read(&self.file).filter(|saved| !saved.has_expired())?;
         let minutes = (System::new().wall().0 - saved.saved_at) / (60 * Millis::SECOND);
         let age = if minutes < 60 {
             format!("{minutes}min")
@@ -86,11 +94,8 @@ impl SavedPage {
     }
 }
 
-/// `None` once it has expired. A clock that was set back must not prolong that.
 fn read(file: &Path) -> Option<Saved<Vec<ContextLine>>> {
-    let saved: Saved<Vec<ContextLine>> = serde_json::from_slice(&fs::read(file).ok()?).ok()?;
-    let age = System::new().wall().0.saturating_sub(saved.saved_at);
-    (0..AGE_MAX).contains(&age).then_some(saved)
+    serde_json::from_slice(&fs::read(file).ok()?).ok()
 }
 
 /// Whether the gateway has answered no, as opposed to being out of reach or broken.
@@ -123,7 +128,7 @@ pub(super) fn drop_expired() {
             // Another hook's half-written file is young.
             let written = entry.metadata().and_then(|file| file.modified());
             let is_being_written = written.is_ok_and(|at| at.elapsed().is_ok_and(|age| age.as_secs() < 1));
-            if !is_being_written && read(&entry.path()).is_none() {
+            if read(&entry.path()).map_or(!is_being_written, |saved| saved.has_expired()) {
                 drop(fs::remove_file(entry.path()));
             }
         }

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use serde_json::Value;
-use waggle_domain::base::owner::person_of;
+use waggle_domain::base::owner::{is_end_user, person_of};
 use waggle_domain::base::scope::name_key;
 use waggle_domain::graph::attributes::{Category, MemoryAttributes};
 
@@ -65,7 +65,10 @@ fn project(memory: &Memory) -> &str {
 
 fn writer(memory: &Memory) -> String {
     let mut name = memory.written_by.clone();
-    if name.is_empty() {
+    // A call for an end user names no writer, whoever makes it.
+    if name.is_empty() && is_end_user(&name_key(&memory.project)) {
+        name.push_str("the application");
+    } else if name.is_empty() {
         name.push_str("you");
     }
     if !memory.written_as.is_empty() {
@@ -102,10 +105,16 @@ pub(super) fn stored(memory: &Memory, access: &str) -> String {
         text += &format!(" {readers}.");
     }
     text.push('\n');
-    for conflict in memory.conflicts.iter().filter(|conflict| conflict.state == "open") {
-        text += &format!("It conflicts with {}.\n", short_id(&conflict.with));
+    let mut replaced = Vec::from_iter(&memory.superseded);
+    for conflict in &memory.conflicts {
+        if conflict.state == "open" {
+            text += &format!("It conflicts with {}.\n", short_id(&conflict.with));
+        } else if memory.created && memory.state == "current" && !replaced.contains(&&conflict.with) {
+            // The text has stated a change, which settled the conflict at once.
+            replaced.push(&conflict.with);
+        }
     }
-    for id in memory.superseded.iter().map(|id| short_id(id)) {
+    for id in replaced.into_iter().map(|id| short_id(id)) {
         text += &format!("It replaces {id}. `waggle page restore {id}` brings that back.\n");
     }
     let mut rows = Vec::new();
@@ -248,5 +257,17 @@ mod tests {
             stored(&decode(&response).unwrap(), "restricted"),
             "Stored a in hr. Only its members can read it.\nIt conflicts with b.\n"
         );
+        response["state"] = json!("current");
+        let told = stored(&decode(&response).unwrap(), "");
+        assert!(
+            told.ends_with("It replaces c. `waggle page restore c` brings that back.\n"),
+            "{told}"
+        );
+    }
+
+    #[test]
+    fn an_end_users_memory_is_not_called_the_readers() {
+        let by = |project: &str| writer(&decode(&json!({"project": project})).unwrap());
+        assert_eq!([by("shop"), by("shop/users/alice")], ["you", "the application"]);
     }
 }
