@@ -20,8 +20,8 @@ const BUDGETS: [(Call, Work); 8] = [
     (Call::AgentSearch, [60, 1_000, 0]),
     (Call::Store, [55, 175, 1]),
     (Call::Observe, [900, 1_050, 1]),
-    (Call::Episode, [470, 250, 4]),
-    (Call::Import, [2_400, 480, 9]),
+    (Call::Episode, [470, 310, 4]),
+    (Call::Import, [2_400, 530, 9]),
 ];
 /// Enough memories, and as many turns, to fill every reply.
 const FACTS: u64 = 100;

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use waggle_domain::cluster::meta::KeyScopes;
 use waggle_formats::vault::documents::{NotConverted, ORIGINAL_BYTES_MAX, SOURCE_NAME_BYTES_MAX};
 
 use super::prelude::*;
@@ -41,7 +40,6 @@ output! {
 impl ConvertDocument {
     /// The shard has the members and the permissions, and applies them to a dry run without files too.
     async fn check_access(&self, cx: &Context<'_>) -> Result<(), Fault> {
-        cx.caller.require(KeyScopes::GRAPH_READ)?;
         let request = wire::ImportPagesRequest {
             source: Some(wire::DocumentSource {
                 project: self.project.0.clone(),

@@ -106,7 +106,7 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<sources::ListSections>("list_sections", READ).project(Imports).reach(Namespaces).audited(SNAPSHOT_READ).at("GET /api/sources/sections"),
         op::<sources::ImportPages>("import_pages", WRITE).project(Imports).reach(Namespaces).at("POST /api/sources/import"),
         op::<sources::RemovePages>("remove_pages", READ_WRITE).project(Imports).reach(Namespaces).at("POST /api/sources/remove"),
-        op::<convert_document::ConvertDocument>("convert_document", WRITE).project(Imports).reach(Namespaces).at("POST /api/sources/convert"),
+        op::<convert_document::ConvertDocument>("convert_document", READ_WRITE).project(Imports).reach(Namespaces).at("POST /api/sources/convert"),
         op::<convert_file::ConvertFile>("convert_file", WRITE).reach(Namespaces).at("POST /api/conversions"),
         op::<authors::NameAuthors>("name_authors", READ).reach(Team).at("GET /api/authors"),
         op::<handoff::Handoff>("handoff", WRITE).reach(Namespaces).at("POST /api/transcripts/handoff"),

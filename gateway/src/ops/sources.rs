@@ -62,7 +62,8 @@ pub(super) struct ImportPages {
     #[schemars(extend("default" = []))]
     moved: List<MovedSection, KEYS_MAX>,
     /// With `source`: where the originals are, each at its path. The source keeps it until another or an empty one is given
-    base_url: Option<OptionalText<PATH_BYTES_MAX>>,
+    #[schemars(extend("x-keep-empty" = true))]
+    base_url: Option<Text<PATH_BYTES_MAX>>,
     /// When the files were last changed. Without a source, sections that were imported since then are not ended
     modified_at: Option<Time>,
     /// The `batch` of this import's last response

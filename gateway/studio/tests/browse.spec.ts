@@ -107,7 +107,7 @@ test("10,000 memories and 200 conversations are paged, filtered, changed and del
     await new Api(dev.adminUrl, dev.operatorKey).call("DELETE", `/api/admin/tenants/${tenant}?confirm=${tenant}`);
 });
 
-test("the reader renders Markdown, and markup in it stays text", async ({ page, api }) => {
+test("the reader shows a message as it was said, and markup in it stays text", async ({ page, api }) => {
     const attack =
         "<img src=x class=injected onerror=alert(1)> [run](javascript:alert(1)) ![pixel](https://example.org/p.png)";
     await observe(
@@ -118,9 +118,8 @@ test("the reader renders Markdown, and markup in it stays text", async ({ page, 
     );
     await signIn(page, api, "#page=conversations&of=p&session=s");
     const turns = page.getByRole("list", { name: "Turns" });
-    await expect(turns.locator("strong")).toHaveText(["Plan", "first"]);
-    await expect(turns.locator(".markdown li").first()).toHaveText("first & a<b");
-    await expect(turns.locator(".markdown a")).toHaveText(["docs"]);
+    await expect(turns).toContainText("## Plan - **first** &");
+    await expect(turns).toContainText("[docs](https://example.org/docs)");
     await expect(turns).toContainText(attack);
     await expect(turns).toContainText("<script>alert(1)</script>");
     await expect(turns.locator("img, script")).toHaveCount(0);

@@ -74,7 +74,12 @@ test("the set-up describes a listed project, and asks before typed text is lost"
 test("an export of all projects names and offers those that it leaves out", async ({ page, dev, tenant }) => {
     const ana = await administrator(dev, tenant, ["sales", "hr"]);
     await ana.call("POST", "/api/admin/projects/members", { name: "hr", add: ["Ana"] });
-    await ana.call("POST", "/api/graph/nodes", { project: "hr", label: "Pay", content: "Pay rises in May." });
+    await ana.call("POST", "/api/graph/nodes", {
+        project: "hr",
+        node_type: "fact",
+        label: "Pay",
+        content: "Pay rises in May.",
+    });
     await signIn(page, ana, "#page=transfer");
     await expect(page.getByText("leaves out every project that only members read")).toBeVisible();
     const [download] = await Promise.all([page.waitForEvent("download"), button(page, "Export hr separately").click()]);

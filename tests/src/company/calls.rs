@@ -210,7 +210,7 @@ pub(super) const EXEMPT: &[(&str, InHistories, &str)] = &[
       GET /.well-known/oauth-protected-resource/mcp/readonly, GET /.well-known/oauth-protected-resource/mcp/research"),
     ("It signs somebody in, and reads no project.", NO_TEXT,
      "GET /oauth/activate, GET /oauth/authorize, GET /oauth/callback, GET /oauth/keys, POST /oauth/consent, POST /oauth/device, \
-      POST /oauth/register, POST /oauth/revoke, POST /oauth/token"),
+      POST /oauth/browser, POST /oauth/register, POST /oauth/revoke, POST /oauth/sign-out, POST /oauth/token"),
     ("It is the endpoint without `/k` under another path.", Step("store"),
      "POST /k/mcp, POST /k/mcp/agent, POST /k/mcp/core, POST /k/mcp/readonly, POST /k/mcp/research"),
 ];

@@ -68,7 +68,7 @@ async fn is_sent(rig: &Rig, words: &str) -> Result<()> {
             .to_string()
             .find(words)
             .map(drop)
-            .context("not sent")
+            .with_context(|| format!("{words:?} was not sent"))
     })
     .await
 }
@@ -90,11 +90,9 @@ async fn it_reads_only_new_conversations_that_it_was_let_into() -> Result<()> {
     ana.set_members(json!({"name": "board", "add": [ana.id]})).await?;
     ana.set_members(json!({"name": "wiki", "everybody_reads": true, "add": [ana.id]}))
         .await?;
-    ana.call(
-        "POST /api/admin/projects",
-        json!({"changes": [{"action": "add", "name": "api"}], "create": true}),
-    )
-    .await?;
+    let changes = ["api", "board", "wiki"].map(|name| json!({"action": "add", "name": name}));
+    ana.call("POST /api/admin/projects", json!({"changes": changes, "create": true}))
+        .await?;
     ana.say("api", "old", "Fold the old flags").await?;
     status(&operator, Value::is_null).await?;
     server.stop()?;

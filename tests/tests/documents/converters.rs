@@ -269,7 +269,8 @@ async fn the_gateway_converts_for_those_who_may_write() -> Result<()> {
     office.ben.set_members(read_only).await?;
     for project in ["board", "rules"] {
         let query = format!("{project}&path=a.csv");
-        assert_eq!(upload(&office.cara, &query, "a,b").await?.0, 403, "{project}");
+        let (_, refusal) = upload(&office.cara, &query, "a,b").await?;
+        assert_eq!(refusal["error_code"], "not_a_member", "{project}");
         assert_eq!(upload(&office.ben, &query, "a,b").await?.0, 200, "{project}");
     }
 

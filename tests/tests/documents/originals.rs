@@ -56,7 +56,7 @@ async fn a_hit_leads_to_its_original() -> Result<()> {
         let replay = office.ben.agent("memory_replay", json!({"memory_id": id})).await?;
         let fetch = json!({"name": "fetch", "arguments": {"id": id}});
         let fetched = office.ben.rpc("/mcp/research", "tools/call", fetch).await?;
-        let node = office.ben.tool("get_node", json!({"node_id": id})).await?;
+        let node = office.ben.get(&format!("/api/graph/nodes/{id}")).await?;
         let url = node["original_url"].as_str().unwrap_or_default().to_owned();
         assert!(
             replay.contains(&url) && fetched.contains(&url),

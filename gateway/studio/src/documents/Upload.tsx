@@ -179,7 +179,7 @@ export function useUploads(onReplaced?: (path: string) => void): Uploads {
                     currentTarget.value = "";
                 }}
             />
-            {progress && <Spinner>{progress}</Spinner>}
+            {progress && !undecoded && <Spinner>{progress}</Spinner>}
             {outcomes.length > 0 && (
                 <ul class="stack outcomes" aria-label="Uploads" aria-live="polite">
                     {outcomes.map(({ name, text, hasFailed, waiting }, at) => (

@@ -11,20 +11,21 @@ export interface TypedText {
 export function useTypedText(): TypedText {
     const isAtRisk = useRef(false);
     useEffect(() => {
+        let address = location.href;
         const onUnload = (event: BeforeUnloadEvent) => {
             if (isAtRisk.current) event.preventDefault();
         };
-        const onRoute = (event: HashChangeEvent) => {
-            if (!isAtRisk.current || confirm("Leave this form? What you have typed is not saved.")) return;
-            event.stopImmediatePropagation();
-            history.pushState(null, "", event.oldURL);
+        // This event precedes `hashchange`, on which the views follow the address.
+        const onRoute = () => {
+            const stays = isAtRisk.current && !confirm("Leave this form? What you have typed is not saved.");
+            if (stays) history.pushState(null, "", address);
+            address = location.href;
         };
         addEventListener("beforeunload", onUnload);
-        // Capturing runs before the views follow the address.
-        addEventListener("hashchange", onRoute, { capture: true });
+        addEventListener("popstate", onRoute);
         return () => {
             removeEventListener("beforeunload", onUnload);
-            removeEventListener("hashchange", onRoute, { capture: true });
+            removeEventListener("popstate", onRoute);
         };
     }, []);
     return {

@@ -333,6 +333,8 @@ async fn codes_invitations_registrations_and_grants_have_their_limits() -> Resul
     );
     clock.advance(DAY);
     ensure!(site.allow(browser, "waggle", &late).await?.is_err());
+    // Ana is signed in there, so the key would lead to a question.
+    let browser = &mut Browser::new();
     ensure!(site.allow(browser, &unused, key).await?.is_err());
     ensure!(site.allow(browser, &used, key).await?.is_ok());
     clock.advance(400 * DAY);
