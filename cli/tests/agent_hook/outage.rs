@@ -24,7 +24,7 @@ fn with_saved_page() -> Team {
 fn copies(team: &Team) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for spool in fs::read_dir(team.home().join(".local/state/waggle/hooks"))
-        .unwrap()
+        .expect("the spools")
         .flatten()
     {
         let pages = fs::read_dir(spool.path().join("pages")).into_iter().flatten().flatten();
@@ -34,11 +34,11 @@ fn copies(team: &Team) -> Vec<PathBuf> {
 }
 
 fn told_during_an_outage(team: &Team, event: &str, flags: &[&str]) -> String {
-    team.server.signal(Signal::STOP).unwrap();
+    team.server.signal(Signal::STOP).expect("signal the server");
     let payload = json!({"hook_event_name": event, "cwd": team.dir, "session_id": uuid::Uuid::now_v7().to_string()});
     let mut hook = command(team.home(), &["agent-hook", "claude-code", "--timeout-seconds=1"]);
     let told = feed(hook.args(flags), &payload.to_string());
-    team.server.signal(Signal::CONT).unwrap();
+    team.server.signal(Signal::CONT).expect("signal the server");
     told["hookSpecificOutput"].to_string()
 }
 

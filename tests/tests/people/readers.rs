@@ -168,6 +168,25 @@ async fn a_late_listing_tells_each_person_where_their_earlier_work_is() -> Resul
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_teams_page_has_no_line_of_a_project() -> Result<()> {
+    let team = Team::start().await?;
+    team.policy("[repositories]\nshared = ['dock']\n").await?;
+    for (project, rule) in [
+        (".all", "Wear a vest"),
+        ("dock", "Moor to port"),
+        (".personal", "Answer briefly"),
+    ] {
+        team.stayer.store(project, "rule", rule).await?;
+    }
+    let page = team.stayer.get("/api/page?project=.all&include_others=true").await?;
+    assert_eq!(page["lines"][0]["content"], "Wear a vest", "{page}");
+    for absent in ["Moor", "briefly", "scope_unknown"] {
+        assert!(!page.to_string().contains(absent), "{page}");
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_removal_by_a_name_that_two_projects_have_is_refused() -> Result<()> {
     let team = Team::start().await?;
     let admin = team.operator.hire("Admin", &ALL).await?;

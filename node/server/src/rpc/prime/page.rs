@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use waggle_domain::governance::repositories::ALL;
 use waggle_domain::graph::memory::Memory;
 use waggle_language::passage::PassageFinder;
 use waggle_proto::wire::{self, NodeHit, PrimeReply};
@@ -30,6 +31,10 @@ pub(super) async fn handle(
     fetched: Arc<Fetched>,
     asked: PageRequest,
 ) -> Result<PrimeReply, CallError> {
+    // A read without a project covers them all, but the team's page has only what applies in every one.
+    if call.is_for_team {
+        ALL.clone_into(&mut request.scope.project);
+    }
     call.read(move |engine, rows| {
         request.now = engine.now(rows);
         // Its lines are memories, which an index has also if its oldest turns do not fit.
@@ -66,7 +71,7 @@ fn page(source: Source<'_>, request: &Request, asked: &PageRequest) -> PrimeRepl
         }),
         ..NodeHit::default()
     };
-    let is_unknown = source.rows.project(&request.scope.project).is_none();
+    let is_unknown = request.scope.project != ALL && source.rows.project(&request.scope.project).is_none();
     let warnings = [(is_unknown, "scope_unknown"), (is_cut, OTHERS_CUT)];
     PrimeReply {
         nodes: page.lines.iter().chain(&page.others).map(node).collect(),
