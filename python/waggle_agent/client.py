@@ -238,7 +238,8 @@ class Client:
             target = self._target(memory_id)
         except NotFoundError:
             # A listed message cannot be read once its only memory is deleted, and its answer is still there.
-            if not (turn_id := _uuid_of(str(memory_id))):
+            turn_id = _uuid_of(str(memory_id))
+            if not turn_id or not turns.is_in(self._api, turn_id, self.project):
                 raise
             self._api.call(f"/api/transcripts/{turn_id}", method="DELETE")
             return

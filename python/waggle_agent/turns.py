@@ -65,20 +65,25 @@ def behind(api: Api, memory: Json) -> list[str]:
     return found
 
 
+def is_in(api: Api, turn_id: str, project: str) -> bool:
+    """Also finds a turn whose words are hidden."""
+    return turn_id in _session(api, project, None)
+
+
 def delete_alone(api: Api, turn_id: str) -> None:
     """Leaves the turn's answer, and the memories that were extracted from either."""
     with contextlib.suppress(NotFoundError):
         api.call(f"/api/transcripts/{turn_id}?alone=true", method="DELETE")
 
 
-def _session(api: Api, project: str, session: str) -> dict[str, Json]:
-    """The turns of a session by ID, without their text."""
+def _session(api: Api, project: str, session: str | None) -> dict[str, Json]:
+    """The turns of a session, or of all sessions, by ID and without their text."""
     turns, cursor = {}, None
     while True:
         path = with_query("/api/graph/transcripts", project=project, session_id=session, limit=PAGE_MAX, cursor=cursor)
         page = api.call(path)
         for turn in page["transcripts"]:
-            if turn.get("session_id", "") == session:
+            if session is None or turn.get("session_id", "") == session:
                 turns[turn["transcript_id"]] = {**turn, "text": None}
         if not (cursor := page.get("next_cursor")):
             return turns

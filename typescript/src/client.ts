@@ -172,6 +172,7 @@ export class Client {
         } catch (error) {
             if (!(error instanceof NotFoundError) || !UUID.test(id)) throw error;
             // A listed message cannot be read once its only memory is deleted, and its answer is still there.
+            if (!(await turns.isIn(api, id.toLowerCase(), this.#user))) throw error;
             await turns.removeWithAnswer(api, id);
             return;
         }

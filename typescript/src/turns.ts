@@ -72,16 +72,21 @@ export async function removeAlone(api: Api, id: string): Promise<void> {
     await api.call(`/api/transcripts/${id}?alone=true`, undefined, "DELETE").catch(ignoreMissing);
 }
 
+/** Also finds a turn whose words are hidden. */
+export async function isIn(api: Api, id: string, project: string): Promise<boolean> {
+    return (await ofSession(api, project, undefined)).some((turn) => turn.transcript_id === id);
+}
+
 export async function removeWithAnswer(api: Api, id: string): Promise<void> {
     await api.call(`/api/transcripts/${id}`, undefined, "DELETE");
 }
 
-/** The turns of a session in order, without their text. */
-async function ofSession(api: Api, project: string, session_id: string): Promise<Turn[]> {
+/** The turns of a session in order, or those of all sessions, without their text. */
+async function ofSession(api: Api, project: string, session_id: string | undefined): Promise<Turn[]> {
     const pages = await allPages(async (cursor) => {
         const path = withQuery("/api/graph/transcripts", { project, session_id, limit: PAGE_MAX, cursor });
         const { transcripts, next_cursor } = await api.call<Page & { transcripts: Turn[] }>(path);
-        const turns = transcripts.filter((turn) => (turn.session_id ?? "") === session_id);
+        const turns = transcripts.filter((turn) => session_id === undefined || (turn.session_id ?? "") === session_id);
         return { turns: turns.map((turn) => ({ ...turn, text: undefined })), next_cursor };
     });
     return pages.flatMap((page) => page.turns).sort((a, b) => a.turn_index - b.turn_index);
