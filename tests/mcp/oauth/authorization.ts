@@ -177,7 +177,8 @@ describe("sign-in", { concurrency: 4 }, () => {
     for (const redirect_uri of [`${REMOTE}/`, `${REMOTE}?a`, "https://app.invalid:444/callback", "http://localhost/callback", ""]) {
       const reply = await ask({ redirect_uri });
       refused(reply, "invalid_request");
-      assert.doesNotMatch(reply.text, /<a /);
+      const links = [...reply.text.matchAll(/<a href="([^"]*)"/g)].map((link) => link[1]);
+      assert.deepEqual(links, [`${base}/studio/`]);
     }
     refused(await ask({ client_id: "unknown" }), "invalid_client");
   });
