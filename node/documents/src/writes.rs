@@ -158,11 +158,11 @@ pub(crate) fn plan(
     let stored_of = |slot: &Slot| matching.stored.get(slot.stored?);
     let is_same = |slot: &Slot| {
         let Some(stored) = stored_of(slot) else { return false };
-        let imported = &stored.place.units;
-        let present = matching.units.short_digests(&slot.units);
+        let imported = &stored.digests;
+        let present = matching.units.digests(&slot.units);
         // A new redaction rule is no change of the file, so it ends no correction.
         let is_only_masked = || {
-            let unmasked = Vec::from_iter(page.unmasked.iter().map(|(short, _)| *short));
+            let unmasked = Vec::from_iter(page.unmasked.iter().map(|(_, digest)| *digest));
             let is_in_file = unmasked.windows(imported.len().max(1)).any(|run| run == imported);
             is_in_file
                 && present
@@ -172,7 +172,7 @@ pub(crate) fn plan(
         if matching.ends_deletions && stored.is_deleted() {
             return false;
         }
-        stored.digests == matching.units.digests(&slot.units) || (stored.correction.is_some() && is_only_masked())
+        *imported == present || (stored.correction.is_some() && is_only_masked())
     };
     let mut dropped = Vec::from_iter(matching.unsettled().into_iter().map(|index| &matching.stored[index]));
     dropped.retain(|stored| !is_masked_by_peer(matching, stored));

@@ -191,6 +191,8 @@ fn a_number_or_a_sign_ends_a_correction_and_a_lists_marker_does_not() {
         ("1. Stop it.\n2. Start it.", "2. Stop it.\n3. Start it.", false),
     ] {
         let mut shard = Shard::new("wiki");
+        // A server has a redaction rule by default, which matches none of this.
+        shard.masked = Some("ghp_");
         import(&mut shard, "a.md", old);
         shard.edit(&shard.with("a.md"), "Ask the office.");
         import(&mut shard, "a.md", new);
