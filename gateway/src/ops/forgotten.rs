@@ -3,7 +3,7 @@
 use waggle_language::passage::PassageFinder;
 
 use super::prelude::*;
-use super::related_lines;
+use super::{audience, related_lines};
 use crate::route::Call;
 
 /// The deleted texts that are searched for, and the lines of all searches that are shown.
@@ -52,6 +52,18 @@ fn summary(cx: &Context<'_>, forgotten: &wire::Forgotten) -> String {
 
 /// The best hits for the deleted texts, in turns, as IDs and lines.
 async fn nearest(cx: &Context<'_>, texts: &[String]) -> Result<Vec<(Vec<u8>, String)>, Fault> {
+    // A call by ID reaches end users and personal memories. These lines are a search's, so they get no further than one.
+    let search = cx.registry.iter().find(|entry| entry.name == "query_graph");
+    let search = search.unwrap_or(cx.entry);
+    let resolved = Box::pin(audience::resolve(
+        cx.app,
+        cx.caller,
+        search,
+        true,
+        false,
+        &mut Default::default(),
+    ))
+    .await?;
     let mut ranked = Vec::new();
     for text in texts.iter().take(SEARCHES_MAX) {
         let request = wire::QueryRequest {
@@ -67,7 +79,7 @@ async fn nearest(cx: &Context<'_>, texts: &[String]) -> Result<Vec<(Vec<u8>, Str
             ..Default::default()
         };
         let call = Call::new(cx.call.request_id.clone(), cx.call.fingerprint, cx.call.deadline, false);
-        let mut found = cx.app.cluster.call(cx.caller, &call, request).await?;
+        let mut found = cx.app.cluster.call(&resolved.caller, &call, request).await?;
         // A date in the deleted text asks for no period.
         for turn in &mut found.turns {
             turn.outside_period = false;

@@ -203,6 +203,20 @@ async fn a_reply_offers_only_what_can_be_deleted_and_a_gone_handle_fails_no_othe
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_reply_offers_no_words_of_an_end_user() -> Result<()> {
+    let Office { cara, ben, .. } = &Office::start().await?;
+    let customers = note(cara, "p/users/ada", "The landlord sues the bakery.").await?;
+    let colleagues = note(cara, "p", "The bakery is being sued by our landlord.").await?;
+    let own = note(ben, "p", SECRET).await?;
+    assert_has(
+        &forget_as_asked(ben, &own, REQUEST).await?,
+        &[&colleagues],
+        &[&customers],
+    );
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn no_search_or_bundle_tells_of_forgotten_words_until_an_undo() -> Result<()> {
     let Office { cara, ben, .. } = &Office::start().await?;
     chat(cara, "p", SECRET, "Noted.").await?;
