@@ -2,13 +2,14 @@
 //! tombstones, each by id. The same rows give the same records in the same order.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::ops::Bound;
 
 use crate::base::id::{LinkId, MemoryId, TurnId};
 use crate::base::scope::name_key;
 use crate::graph::link::Link;
 use crate::graph::memory::Memory;
 use crate::graph::record::{MemoryRecord, Record, Redirect};
-use crate::graph::transcript::Turn;
+use crate::graph::transcript::{Session, Turn};
 use crate::state::tables::typed::TenantRows;
 
 /// Rows read at once.
@@ -65,13 +66,44 @@ pub struct Export<'a> {
     scope: ExportScope,
     /// Of all names of the project, because two that were joined keep their rows.
     project_keys: Option<Vec<String>>,
+    /// With a project, from the first record on. The walk then reads no row of another project.
+    own: Option<OwnIds>,
     agent_key: Option<String>,
     kinds: ExportKinds,
     stage: Stage,
     ready: VecDeque<Record>,
 }
 
+#[derive(Default)]
+struct OwnIds {
+    turns: BTreeSet<TurnId>,
+    memories: BTreeSet<MemoryId>,
+    links: BTreeSet<LinkId>,
+}
+
+impl OwnIds {
+    fn of(rows: TenantRows<'_>, project_keys: &[String]) -> Self {
+        let mut own = Self::default();
+        for key in project_keys {
+            own.turns.extend(rows.turns_of_project(key));
+            for (_, id) in rows.memories_of_project(key, None, usize::MAX) {
+                own.memories.insert(id);
+                own.links
+                    .extend(rows.links_from(id, usize::MAX).iter().map(|link| link.id));
+            }
+        }
+        own
+    }
+}
+
+/// The next rows of these IDs.
+fn page_of<Id: Ord + Copy, T>(ids: &BTreeSet<Id>, after: Option<Id>, read: impl Fn(Id) -> Option<T>) -> Vec<T> {
+    let later = ids.range((after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded));
+    later.filter_map(|id| read(*id)).take(ROWS_AT_ONCE).collect()
+}
+
 enum Stage {
+    Start,
     Sessions(Option<(String, String)>),
     Turns(Option<TurnId>),
     Memories(Option<MemoryId>),
@@ -89,10 +121,11 @@ impl<'a> Export<'a> {
             project_keys: scope
                 .project_key()
                 .map(|key| [rows.other_names(&key), vec![key]].concat()),
+            own: None,
             agent_key: scope.agent_key(),
             scope,
             kinds,
-            stage: Stage::Sessions(None),
+            stage: Stage::Start,
             ready: VecDeque::new(),
         }
     }
@@ -133,6 +166,7 @@ impl<'a> Export<'a> {
         while self.ready.is_empty() {
             let stage = std::mem::replace(&mut self.stage, Stage::Done);
             self.stage = match stage {
+                Stage::Start => self.start(),
                 Stage::Sessions(after) if self.kinds.transcripts => self.read_sessions(after),
                 Stage::Sessions(_) => Stage::Turns(None),
                 Stage::Turns(after) if self.kinds.transcripts => self.read_turns(after),
@@ -151,26 +185,48 @@ impl<'a> Export<'a> {
         }
     }
 
+    fn start(&mut self) -> Stage {
+        let Some(mut keys) = self.project_keys.clone() else {
+            return Stage::Sessions(None);
+        };
+        keys.sort();
+        keys.dedup();
+        self.own = Some(OwnIds::of(self.rows, &keys));
+        if self.kinds.transcripts {
+            for key in &keys {
+                for session in self.rows.sessions(Some(key), usize::MAX) {
+                    self.add_session(session);
+                }
+            }
+        }
+        Stage::Turns(None)
+    }
+
+    fn add_session(&mut self, session: Session) {
+        let has_agent = |agent: &String| session.agents.iter().any(|name| name_key(name) == *agent);
+        let is_named = self.scope.session_id.is_empty() || self.scope.session_id == session.session_id;
+        if is_named && self.agent_key.as_ref().is_none_or(has_agent) {
+            self.ready.push_back(Record::Session(session));
+        }
+    }
+
     fn read_sessions(&mut self, after: Option<(String, String)>) -> Stage {
         let page = self.rows.sessions_after(after.as_ref(), ROWS_AT_ONCE);
         let Some((project, last)) = page.last() else {
             return Stage::Turns(None);
         };
         let next = Stage::Sessions(Some((project.clone(), last.session_id.clone())));
-        for (project, session) in page {
-            let has_agent = |agent: &String| session.agents.iter().any(|name| name_key(name) == *agent);
-            let inside = self.has_project(&project)
-                && (self.scope.session_id.is_empty() || self.scope.session_id == session.session_id)
-                && self.agent_key.as_ref().is_none_or(has_agent);
-            if inside {
-                self.ready.push_back(Record::Session(session));
-            }
+        for (_, session) in page {
+            self.add_session(session);
         }
         next
     }
 
     fn read_turns(&mut self, after: Option<TurnId>) -> Stage {
-        let page = self.rows.turns_after(after, ROWS_AT_ONCE);
+        let page = match &self.own {
+            Some(own) => page_of(&own.turns, after, |id| self.rows.turn(id)),
+            None => self.rows.turns_after(after, ROWS_AT_ONCE),
+        };
         let Some(last) = page.last() else {
             return Stage::Memories(None);
         };
@@ -180,7 +236,10 @@ impl<'a> Export<'a> {
     }
 
     fn read_memories(&mut self, after: Option<MemoryId>) -> Stage {
-        let page = self.rows.memories_after(after, ROWS_AT_ONCE);
+        let page = match &self.own {
+            Some(own) => page_of(&own.memories, after, |id| self.rows.memory(id)),
+            None => self.rows.memories_after(after, ROWS_AT_ONCE),
+        };
         let Some(last) = page.last() else {
             return Stage::Links(None);
         };
@@ -195,7 +254,10 @@ impl<'a> Export<'a> {
     }
 
     fn read_links(&mut self, after: Option<LinkId>) -> Stage {
-        let page = self.rows.links_after(after, ROWS_AT_ONCE);
+        let page = match &self.own {
+            Some(own) => page_of(&own.links, after, |id| self.rows.link(id)),
+            None => self.rows.links_after(after, ROWS_AT_ONCE),
+        };
         let Some(last) = page.last() else {
             return Stage::Redirects(None);
         };

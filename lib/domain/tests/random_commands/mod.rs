@@ -15,7 +15,9 @@ mod world;
 use proptest::prelude::*;
 use waggle_domain::apply::apply;
 use waggle_domain::base::id::{Principal, RequestId};
+use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::{Millis, Stamp};
+use waggle_domain::graph::record::Record;
 use waggle_domain::query::export::{Export, ExportKinds, ExportScope};
 use waggle_domain::query::invariant;
 use waggle_domain::state::command::{Command, Entry, Request, TenantCommand};
@@ -142,6 +144,35 @@ fn known_links(model: &Model, world: &mut World) {
     }
 }
 
+/// A project's export reads its own key ranges, and a tenant's reads every row.
+fn exports_of_projects_are_parts_of_the_whole(rows: TenantRows<'_>) {
+    for project in rows
+        .projects(usize::MAX)
+        .into_iter()
+        .filter(|project| !project.name.is_empty())
+    {
+        let key = name_key(&project.name);
+        let has_memory = |id| {
+            rows.resolved(id)
+                .is_some_and(|memory| memory.scope.project_key() == key)
+        };
+        let mut expected: Vec<Record> = Export::new(rows, ExportScope::default(), ExportKinds::ALL).collect();
+        expected.retain(|record| match record {
+            Record::Session(session) => name_key(&session.project) == key,
+            Record::Turn(turn, _) => turn.scope.project_key() == key,
+            Record::Memory(record) => has_memory(record.memory.id),
+            Record::Link(link) => has_memory(link.source) && has_memory(link.target),
+            Record::Redirect(redirect) => has_memory(redirect.to),
+            Record::Tombstone(..) => false,
+        });
+        let scope = ExportScope {
+            project: project.name,
+            ..ExportScope::default()
+        };
+        assert_eq!(Vec::from_iter(Export::new(rows, scope, ExportKinds::ALL)), expected);
+    }
+}
+
 proptest! {
     #![proptest_config(convergence::seeded(128))]
 
@@ -189,6 +220,7 @@ proptest! {
             prop_assert!(changed <= 1, "a retry changed {} rows besides the stamp", changed);
             apply(&mut replica, &entry);
         }
+        exports_of_projects_are_parts_of_the_whole(TenantRows::new(&model, &tenant()));
         prop_assert_eq!(model, replica);
     }
 
