@@ -33,7 +33,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 fn too_large() -> CallError {
     CallError::rejected(
         "limit_exceeded",
-        "the recall indexes of this search do not fit into the server's memory; name a smaller project without explain, or ask the operator to raise \
+        "the recall indexes of this search do not fit into the server's memory; name a smaller project, or ask the operator to raise \
 recall.index_bytes_max",
     )
 }

@@ -110,12 +110,7 @@ impl Fetched {
     /// Waits for a request's read point and its index.
     async fn of(call: &Call, message: &QueryRequest, request: &Request, purpose: Purpose) -> Result<Self, CallError> {
         let engine = &call.engine;
-        // An explanation counts what the scope leaves out.
-        let project_key = if request.explain {
-            String::new()
-        } else {
-            request.scope.project_key()
-        };
+        let project_key = request.scope.project_key();
         let mut mirror = None;
         if message.bounded {
             call.at_least(message.read_after_index).await?;
