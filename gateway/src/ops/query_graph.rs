@@ -285,12 +285,12 @@ impl Operation for QueryGraph {
             output.hint.clone()
         };
         let mut notes = [output.warnings.as_slice(), &[hint]].concat();
-        notes.extend(
-            output
-                .unknown_names
-                .iter()
-                .map(|name| format!("No line mentions {name}")),
-        );
+        // An empty result has no line that could be mistaken for one about that name.
+        if output.empty_reason.is_empty() {
+            for name in &output.unknown_names {
+                notes.push(format!("No line mentions {name}"));
+            }
+        }
         let has_one_project =
             !cx.scope.project.is_empty() && !cx.call.is_for_team && cx.caller.identity.end_user.is_none();
         let is_unanswered = found.weak || !found.empty_reason.is_empty() || !output.unknown_names.is_empty();

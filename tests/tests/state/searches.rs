@@ -117,6 +117,8 @@ async fn a_reply_names_what_no_readable_line_mentions_and_marks_a_finished_proje
             .find_map(|line| line.strip_prefix("(No line mentions ")?.strip_suffix(')'));
         assert_eq!(said, unknown, "{found}");
     }
+    let empty = ask(cara, "Does Zorblax yodel?").await?;
+    assert!(empty.contains("no_match") && !empty.contains("Zorblax"), "{empty}");
     let as_json = cara.tool("query_graph", json!({"query": "agent at Sudkai"})).await?;
     assert_eq!(as_json["unknown_names"], json!(["Sudkai"]));
 
