@@ -127,6 +127,14 @@ async fn a_walk_over_many_scopes_shows_each_once_and_agents_without_a_session() 
         (count("projects"), count("namespaces"), count("agent_ids")) == (60, 60, 1),
         "{seen:?}"
     );
+    let only_projects = json!({"only_projects": true, "token_budget": 20_000});
+    let answer = client.call("list_context_scopes", only_projects).await?.ok()?;
+    let in_order = seen.iter().filter(|(list, _)| list == "projects");
+    assert_eq!(
+        answer.structured["projects"],
+        json!(Vec::from_iter(in_order.map(|(_, name)| name)))
+    );
+    assert_eq!(answer.list("details").len(), 60);
     let of_project = json!({ "project": "PROJECT/07" });
     let answer = client.call("list_context_scopes", of_project).await?.ok()?;
     ensure!(

@@ -1,3 +1,5 @@
+use std::cmp::Reverse;
+
 use super::prelude::*;
 use crate::response::ListOf;
 
@@ -11,6 +13,8 @@ pub(super) struct ListContextScopes {
     person: ScopePart,
     /// Only sessions begun earlier
     before: Option<Time>,
+    /// List only projects
+    only_projects: bool,
     #[serde(flatten)]
     paging: Paging,
 }
@@ -56,8 +60,9 @@ impl Operation for ListContextScopes {
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
-        let found = cx
+        let mut found = cx
             .send(wire::ListScopesRequest {
+                project_only: self.only_projects,
                 project: self.project.0,
                 authors: super::people::authors_of(cx, &cx.caller.tenant, Some(self.person.0)).await?,
                 said_to: self.before.map(|time| time.0),
@@ -65,6 +70,8 @@ impl Operation for ListContextScopes {
                 ..Default::default()
             })
             .await?;
+        found.projects.retain(|project| !project.name.is_empty());
+        found.projects.sort_by_key(|project| Reverse(project.last_used_at));
         // One of each kind in turn, so that a short page shows the newest of all.
         let mut items: Vec<(usize, Item)> = (found.projects.into_iter().map(project).enumerate())
             .chain(found.agents.into_iter().map(agent).enumerate())

@@ -80,6 +80,7 @@ test("10,000 memories and 200 conversations are paged, filtered, changed and del
     expect((await api.tool("get_stats", {})).total_nodes).toBe(9900);
 
     await show(page, "Chats");
+    await button(page, "Load older chats").click();
     await expect(page.getByText("200 chats")).toBeVisible();
     for (let step = 0; step < 3; step++) await button(page, "Next").click();
     await expect(button(page, "Next")).toBeDisabled();
@@ -89,6 +90,7 @@ test("10,000 memories and 200 conversations are paged, filtered, changed and del
     await expectAccessible(page);
     await choose(page, "Delete conversation");
     await button(page, "Delete it").click();
+    await button(page, "Load older chats").click();
     await expect(page.getByText("199 chats")).toBeVisible();
     const exported = await (await api.fetch("GET", "/api/graph/export")).text();
     expect([exported.includes("topic42x"), exported.includes("topic43x")]).toEqual([false, true]);

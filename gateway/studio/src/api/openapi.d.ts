@@ -31,7 +31,7 @@
 // 5fddaa0b1b4570ac list_busiest
 // 619e0a00f4dbd700 list_conditions
 // 28b78f7756613dfe list_conflicts
-// 5bd5449037b6f594 list_context_scopes
+// 64b70c9535aff266 list_context_scopes
 // b4ba38537e2cfb44 list_end_user_notes
 // 32c9a6240868b692 list_grants
 // b6edb8e824c56784 list_graph
@@ -4340,6 +4340,7 @@ export interface operations {
                 "application/json": {
                     before?: string | null;
                     cursor?: string | null;
+                    only_projects?: boolean;
                     person?: string;
                     project?: string;
                     token_budget?: number;

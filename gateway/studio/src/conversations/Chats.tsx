@@ -29,8 +29,9 @@ const dayOf = (chat?: Chat) => chat?.time && new Date(chat.time).toLocaleDateStr
 export function Chats({ page, preview }: { page: string; preview?: Preview }) {
     const { project, authorFilter, revision } = useWorkspace();
     const [filter, setFilter] = useState("");
+    const [wantsOlder, setWantsOlder] = useState(false);
     const loaded = useLoad(
-        useCallback(() => loadChats(project, authorFilter), [project, authorFilter]),
+        useCallback(() => loadChats(project, authorFilter, wantsOlder), [project, authorFilter, wantsOlder]),
         revision,
     );
     const matches = ({ title, session = "" }: Chat) =>
@@ -41,14 +42,19 @@ export function Chats({ page, preview }: { page: string; preview?: Preview }) {
     const { shown, ...pager } = usePaged(matching, preview?.limit ?? PAGE_SIZE);
     const { turn } = useRoute();
     const linked = loaded.data?.chats.find(({ turns }) => turns?.some(({ transcript_id }) => transcript_id === turn));
-    const hasFilters = !preview && (!!loaded.data?.chats.length || !!authorFilter);
+    const hasChats = wantsOlder || loaded.data?.hasOlder === true || !!loaded.data?.chats.length;
+    const hasFilters = !preview && (hasChats || !!authorFilter);
     const filters = hasFilters && (
         <>
             <input
                 type="search"
                 aria-label="Filter by title"
                 placeholder="Filter by title"
-                onInput={(event) => setFilter(event.currentTarget.value)}
+                value={filter}
+                onInput={(event) => {
+                    setFilter(event.currentTarget.value);
+                    setWantsOlder(true);
+                }}
             />
             <AuthorFilter />
         </>
@@ -57,7 +63,7 @@ export function Chats({ page, preview }: { page: string; preview?: Preview }) {
         <Part title="Chats" actions={filters}>
             {linked && <Exchange chat={linked} onClose={() => navigate({ turn: "", of: "" })} />}
             <Await value={loaded}>
-                {({ isCut }) => (
+                {({ isCut, hasOlder }) => (
                     <>
                         {hasFilters ? (
                             <Pager {...pager}>{count(matching.length, "chat")}</Pager>
@@ -65,7 +71,16 @@ export function Chats({ page, preview }: { page: string; preview?: Preview }) {
                             !shown.length && <p class="muted">No chat has been recorded yet.</p>
                         )}
                         {isCut && !preview && (
-                            <p class="notice">These are the most recent ones. Search finds the others.</p>
+                            <p class="notice">
+                                These are the most recent ones.{" "}
+                                {hasOlder ? (
+                                    <button type="button" onClick={() => setWantsOlder(true)}>
+                                        Load older chats
+                                    </button>
+                                ) : (
+                                    "Search finds the others."
+                                )}
+                            </p>
                         )}
                         {shown.length > 0 && (
                             <ul class="card lines" aria-label="Chats">
@@ -81,7 +96,7 @@ export function Chats({ page, preview }: { page: string; preview?: Preview }) {
                                 ))}
                             </ul>
                         )}
-                        {preview && pager.next && <ShowAll preview={preview}>chats</ShowAll>}
+                        {preview && (hasOlder || pager.next) && <ShowAll preview={preview}>chats</ShowAll>}
                     </>
                 )}
             </Await>

@@ -7,6 +7,8 @@ import { shorten } from "../ui/format.ts";
 
 const REQUESTS_MAX = 20;
 const TURN_PAGES_MAX = 5;
+/** It holds about a screen of chats. */
+const LATEST_BUDGET = 8000;
 
 export interface Chat {
     key: string;
@@ -71,12 +73,13 @@ function exchangesOf(turns: Turn[]): Chat[] {
     return chats;
 }
 
-/** The newest come first. */
-export async function loadChats(project: string, person: string) {
+/** The newest come first. Each chat costs the server several reads, so older ones wait until somebody `wantsOlder`. */
+export async function loadChats(project: string, person: string, wantsOlder: boolean) {
+    const token_budget = wantsOlder ? PAGE_BUDGET : LATEST_BUDGET;
     const query = { project, person, without_session: true, limit: 200 };
     const [scopes, loose] = await Promise.all([
-        fetchPages(REQUESTS_MAX, (cursor) =>
-            tool("list_context_scopes", { project, person: person || undefined, token_budget: PAGE_BUDGET, cursor }),
+        fetchPages(wantsOlder ? REQUESTS_MAX : 1, (cursor) =>
+            tool("list_context_scopes", { project, person: person || undefined, token_budget, cursor }),
         ),
         fetchPages(TURN_PAGES_MAX, (cursor) =>
             request<TurnPage>("GET", "api/graph/transcripts", { query: { ...query, cursor } }),
@@ -89,5 +92,6 @@ export async function loadChats(project: string, person: string) {
     const chats = [...sessions.map(chatOf), ...exchangesOf(loose.flatMap((page) => page.transcripts))];
     const isCut =
         !!scopes.at(-1)?.next_cursor || !!loose.at(-1)?.next_cursor || !!scopes[0].warnings?.includes("list_cut");
-    return { chats: heldBy(project, chats).sort((a, b) => b.time.localeCompare(a.time)), isCut };
+    const hasOlder = !wantsOlder && !!scopes[0].next_cursor;
+    return { chats: heldBy(project, chats).sort((a, b) => b.time.localeCompare(a.time)), isCut, hasOlder };
 }

@@ -112,10 +112,8 @@ const PAGES_MAX = 20;
 
 /** The last used come first. */
 export async function loadProjects() {
-    const pages = await fetchPages(PAGES_MAX, async (cursor) => {
-        const page = await tool("list_context_scopes", { token_budget: PAGE_BUDGET, cursor });
-        // The pages after the last project have only sessions.
-        return page.projects.length ? page : { ...page, next_cursor: undefined };
-    });
+    const pages = await fetchPages(PAGES_MAX, (cursor) =>
+        tool("list_context_scopes", { only_projects: true, token_budget: PAGE_BUDGET, cursor }),
+    );
     return pages.flatMap((page) => page.projects);
 }

@@ -73,6 +73,8 @@ pub(super) async fn handle(engine: &Arc<Engine>, mut request: ListScopesRequest)
 #[derive(Default)]
 struct Sessions {
     wanted: Vec<SessionInfo>,
+    /// Further wanted ones, which the caller has no room to show.
+    unread: usize,
     /// The keys of their agents. One that never named a session is noted at the one without a name.
     agents: BTreeSet<String>,
     is_cut: bool,
@@ -101,6 +103,14 @@ impl Sessions {
                 .is_some_and(|from| session.last_used_at.0 + CLOCK_SKEW < from)
             {
                 return false;
+            }
+            if self.wanted.len() >= room(request) {
+                self.unread += 1;
+                self.is_cut = self.wanted.len() + self.unread > LISTED_MAX;
+                if self.is_cut {
+                    return false;
+                }
+                continue;
             }
             let session = session_info(rows, session);
             if (request.authors.is_empty() || request.authors.contains(&session.author))
@@ -150,6 +160,15 @@ impl Sessions {
     }
 }
 
+/// How many sessions are worth their first and last turn. A filter needs those turns of every session.
+fn room(request: &ListScopesRequest) -> usize {
+    let has_filter = !request.authors.is_empty() || request.said_from.is_some() || request.said_to.is_some();
+    match request.titles_max {
+        Some(titles_max) if titles_max > 0 && !has_filter => titles_max as usize,
+        _ => usize::MAX,
+    }
+}
+
 fn listed(
     rows: TenantRows<'_>,
     lookups: Option<Lookups<'_>>,
@@ -178,6 +197,7 @@ fn listed(
         wanted: mut sessions,
         agents: here,
         is_cut,
+        ..
     } = Sessions::read(rows, lookups, chosen, request)?;
     if chosen.is_some() || rows.permissions().is_some() {
         agents.retain(|agent| here.contains(&name_key(&agent.name)));
