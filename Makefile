@@ -1,6 +1,6 @@
 # The few things that people do with this repository. Each is a script in scripts/, which works without make, too.
 
-.PHONY: help help-all generate run dist dist-client install test test-long test-api test-clients test-client-platforms test-installers test-deploy test-runtimes test-curator test-sdks test-upgrade test-models test-model-servers test-qdrant test-s3 test-soak fuzz check bench bench-calls bench-replicas bench-mem0 bench-cluster bench-encoder bench-large bench-year bench-day bench-upkeep bench-tenants bench-idle bench-failover bench-access bench-sign-in bench-hook bench-federation bench-transcripts bench-backup eval kills chaos model-pack
+.PHONY: help help-all generate run dist dist-client install test test-long test-api test-clients test-client-platforms test-installers test-deploy test-runtimes test-curator test-sdks test-upgrade test-models test-model-servers test-qdrant test-s3 test-soak fuzz check bench bench-calls bench-replicas bench-mem0 bench-cluster bench-encoder bench-large bench-day bench-interfaces bench-tenants bench-idle bench-failover bench-access bench-sign-in bench-hook bench-federation bench-transcripts bench-backup eval kills chaos model-pack
 
 COMMON = run test check generate install dist dist-client bench
 LIST = awk -F ':.*\#\# ' -v common=' $(COMMON) ' -v wanted=$(1) \
@@ -100,14 +100,11 @@ bench-encoder: ## the encoder beside ONNX Runtime, one thread; ARGS="--kernel av
 bench-large: ## one tenant of up to a million memories; DATA=locomo10.json or any text, BENCH_SIZES chooses
 	@bash scripts/bench-large.sh $(DATA)
 
-bench-year: ## a year of fifty people's coding sessions; DATA=locomo10.json or any text, BENCH_DATA keeps the tenants, BENCH_BASELINE=OLD_WAGGLE
-	@bash scripts/bench-large.sh "$(DATA)" year
-
 bench-day: ## a working day of 200 people on their year; DATA=locomo10.json or any text, BENCH_DATA keeps the cluster
 	@bash scripts/bench-large.sh "$(DATA)" day
 
-bench-upkeep: ## what a restart, a verification and a move cost callers; DATA is a cluster that bench-year kept; BIN=waggle skips the build
-	@python3 scripts/bench-upkeep.py "$(or $(BIN),$$(bash scripts/dist.sh)/waggle)" "$(DATA)" $(ARGS)
+bench-interfaces: ## each feature through each interface; DATA=locomo10.json or any text, ARGS="--data YEAR"; BIN=waggle skips the build
+	@bash scripts/bench-interfaces.sh "$(or $(BIN),$$(bash scripts/dist.sh)/waggle)" "$(DATA)" $(ARGS)
 
 bench-tenants: ## very many small tenants on three nodes; BENCH_SMALL_TENANTS chooses
 	@bash scripts/bench-tenants.sh

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# usage: [BENCH_SIZES="1000 10000 100000 1000000"] [BENCH_DATA=DIRECTORY] scripts/bench-large.sh TEXT_FILE [year | day]
+# usage: [BENCH_SIZES="1000 10000 100000 1000000"] [BENCH_DATA=DIRECTORY] scripts/bench-large.sh TEXT_FILE [day]
 # BENCH_DATA keeps the filled tenants for later runs; a million memories take a quarter of an hour to fill.
-# With `year` or `day`, BENCH_BASELINE names the binary of an earlier release, which is measured in the same run.
+# With `day`, BENCH_BASELINE names the binary of an earlier release, which is measured in the same run.
 # With `day`, BENCH_EPISODES (500000) is the year's size, and each of BENCH_RATES is offered for BENCH_SECONDS (20).
 # BENCH_PEER=0 leaves out the comparison with Qdrant, and BENCH_PEER=only all else.
 set -euo pipefail

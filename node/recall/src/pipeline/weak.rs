@@ -15,7 +15,7 @@ const JUDGED: usize = 5;
 const WORDS_WEIGHT: f32 = 0.75;
 /// The highest that marked no right result of the development questions on organisations' documents.
 const STRONG: f32 = 0.45;
-/// The same for the model that the manual recommends for other languages, chosen on XQuAD (docs/reference/benchmarks.md).
+/// The same for the model that the manual recommends for other languages, chosen on XQuAD (docs/develop/design/recall.md).
 const MULTILINGUAL: &str = "paraphrase-multilingual-minilm-l12-v2/";
 const MULTILINGUAL_WORDS_WEIGHT: f32 = 0.5;
 const MULTILINGUAL_STRONG: f32 = 0.4;

@@ -20,12 +20,11 @@ fn main() -> Result<()> {
         Some("day") => large::year::day::main(),
         Some("failover") => failover::main(),
         Some("federation") => federation::main(),
-        Some("year") => large::year::main(),
         Some("large") => large::main(),
         Some("replicas") => replicas::main(),
         Some("transcripts") => transcripts::main(),
         Some(other) => bail!(
-            "no benchmark '{other}'; use single, calls, cluster, day, failover, federation, large, replicas, transcripts or year"
+            "no benchmark '{other}'; use single, calls, cluster, day, failover, federation, large, replicas or transcripts"
         ),
     }
 }

@@ -1,16 +1,14 @@
-//! A year of fifty people's coding sessions in one tenant; `make bench-year` runs it. Texts and vectors are synthetic.
+//! A year of coding sessions in one tenant, on which `make bench-day` runs. Texts and vectors are synthetic.
 
 pub(crate) mod day;
 mod erasure;
-mod measure;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 use waggle_domain::base::id::{PairId, TurnId};
 use waggle_domain::base::kind::{Kind, Origin, Role};
@@ -28,7 +26,6 @@ use waggle_tests::workspace;
 
 use super::Corpus;
 
-const PEOPLE: u64 = 50;
 const PROJECTS: u64 = 100;
 const SESSION_EPISODES: u64 = 10;
 const YEAR_EPISODES: u64 = 500_000;
@@ -36,15 +33,13 @@ const YEAR_EPISODES: u64 = 500_000;
 const EPISODE: [(Role, Range<u64>); 3] = [(Role::User, 2..9), (Role::Tool, 2..5), (Role::Assistant, 5..36)];
 /// The project `p0` has this many sessions at every size. Project `pN` gets a share of the rest that falls as 1/N.
 const FIXED_SESSIONS: u64 = 100;
-/// Only the leader reads, so its successor starts without any index. The database has the budget of a production node.
-/// `make bench-upkeep` measures the verification.
-const SETTINGS: [(&str, &str); 3] = [
+/// Only the leader reads, because the followers have no cores of their own. The database has the budget of a production node.
+const SETTINGS: [(&str, &str); 4] = [
     ("WAGGLE__NODE__VERIFY_INTERVAL", "0s"),
     ("WAGGLE__GATEWAY__FOLLOWER_READS", "never"),
     ("WAGGLE__NODE__STORE_BYTES_MAX", "256MiB"),
+    ("WAGGLE__RECALL__INDEX_BYTES_MAX", "2GiB"),
 ];
-/// Enough for the whole year.
-const INDEX_BYTES: u64 = 2 << 30;
 /// Leadership returns to the preferred node about 10 s after a start, and the job that stores indexes runs as often.
 const QUIET_SECONDS: u32 = 15;
 /// A node that builds its indexes pauses after each step for as long as the step took.
@@ -94,46 +89,11 @@ impl Subject {
         Ok(())
     }
 
-    async fn start(&self, index_bytes: u64) -> Result<Cluster> {
-        let budget: &str = format!("{}MiB", index_bytes >> 20).leak();
-        let settings = [&SETTINGS[..], &[("WAGGLE__RECALL__INDEX_BYTES_MAX", budget)]].concat();
-        let cluster = Cluster::start_binary(&self.binary, &self.data, 3, 1, &settings)?;
+    async fn start(&self) -> Result<Cluster> {
+        let cluster = Cluster::start_binary(&self.binary, &self.data, 3, 1, &SETTINGS)?;
         cluster.whole().await?;
         Ok(cluster)
     }
-}
-
-#[tokio::main]
-pub(crate) async fn main() -> Result<()> {
-    let text = std::env::args_os().nth(2).map(PathBuf::from);
-    let corpus = Corpus::read(&text.context("usage: waggle-bench year TEXT_FILE")?)?;
-    let sizes = std::env::var("BENCH_SIZES").unwrap_or_else(|_| "10000 50000 500000".to_owned());
-    let folder = tempfile::tempdir()?;
-    let parent = std::env::var_os("BENCH_DATA").map_or(folder.path().to_owned(), PathBuf::from);
-    std::fs::create_dir_all(&parent)?;
-    let parent = parent.canonicalize()?;
-    let (mut filled, mut baselines) = (Vec::new(), Vec::new());
-    for size in sizes.split([' ', ',']) {
-        let episodes: u64 = size.parse().context("BENCH_SIZES is a list of numbers")?;
-        let (own, other) = subjects(&parent.join(format!("year-{episodes}")), episodes, PEOPLE, &corpus).await?;
-        filled.push(own);
-        baselines.extend(other);
-    }
-    let mut all = Box::pin(measure::all(&filled, &corpus)).await?;
-    if !baselines.is_empty() {
-        eprintln!("measuring the baseline");
-        all.extend(Box::pin(measure::all(&baselines, &corpus)).await?);
-    }
-    let names: BTreeSet<String> = all.iter().flat_map(|figures| figures.keys().cloned()).collect();
-    for figures in &all {
-        println!("{}", json!(figures));
-    }
-    for name in names {
-        let cell = |figures: &BTreeMap<String, Value>| figures.get(&name).map(Value::to_string).unwrap_or_default();
-        let cells: String = all.iter().map(|figures| format!("{:>12}", cell(figures))).collect();
-        eprintln!("{name:36}{cells}");
-    }
-    Ok(())
 }
 
 /// This build and the one that `BENCH_BASELINE` names, each on its own copy of the same year.
@@ -251,7 +211,7 @@ fn session(offline: &Offline, corpus: &Corpus, number: u64, project: String, at:
 
 /// Returns the data directories of a stopped cluster with one memory.
 async fn create(subject: &Subject, corpus: &Corpus) -> Result<Vec<PathBuf>> {
-    let cluster = subject.start(INDEX_BYTES).await?;
+    let cluster = subject.start().await?;
     super::store(&Client::of(&cluster.dev)?, corpus, u64::MAX).await?;
     cluster.replicas_are_equal().await?;
     let nodes = (1..=3).map(|id| Ok(cluster.node(id)?.data_dir.clone())).collect();
@@ -292,7 +252,7 @@ fn fill(nodes: &[PathBuf], corpus: &Corpus, sessions: u64, people: u64) -> Resul
 /// A cluster compresses turns within a minute, so a year's backlog would distort the measurement.
 async fn compress(subject: &Subject) -> Result<()> {
     eprintln!("compressing the turns");
-    let cluster = subject.start(INDEX_BYTES).await?;
+    let cluster = subject.start().await?;
     settle(&cluster, QUIET_SECONDS).await?;
     let url = format!("{}/api/transcripts/sweep", cluster.dev.mcp_url.trim_end_matches("/mcp"));
     let http = reqwest::Client::builder().no_proxy().build()?;
@@ -313,7 +273,7 @@ async fn compress(subject: &Subject) -> Result<()> {
 /// Brings the baseline's data to this release's format, after which every node stores its indexes.
 async fn upgrade(subject: &Subject, corpus: &Corpus) -> Result<()> {
     eprintln!("upgrading the copy");
-    let cluster = subject.start(INDEX_BYTES).await?;
+    let cluster = subject.start().await?;
     settle(&cluster, QUIET_SECONDS).await?;
     let (began, before) = (Instant::now(), cpu_of(&cluster));
     cluster.post("/api/admin/cluster/finalize-upgrade", &json!({})).await?;

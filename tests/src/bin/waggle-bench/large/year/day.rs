@@ -9,15 +9,16 @@ mod staff;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use waggle_tests::cluster::Cluster;
-use waggle_tests::machine::{cpu_seconds, load_average, open_files, resident_bytes, round};
+use waggle_tests::machine::{cpu_seconds, disk_bytes, load_average, millis, open_files, resident_bytes, round};
 
 use self::load::{P99_MAX, Step};
 use self::staff::{Call, DAY, Staff};
-use super::{Corpus, INDEX_BYTES, QUIET_SECONDS, Subject, YEAR_EPISODES, erasure, settle, subjects};
+use super::{Corpus, QUIET_SECONDS, Subject, YEAR_EPISODES, erasure, settle, subjects};
 
 const PEOPLE: u64 = 200;
 /// The busiest hour of a day of eight has three times their mean.
@@ -59,10 +60,12 @@ pub(crate) async fn main() -> Result<()> {
 
 async fn measure(subject: &Subject, corpus: &Arc<Corpus>, rates: &[u32], seconds: u64) -> Result<()> {
     eprintln!("measuring {}", subject.binary.display());
-    let cluster = subject.start(INDEX_BYTES).await?;
+    let cluster = subject.start().await?;
     settle(&cluster, QUIET_SECONDS).await?;
     let staff = Arc::new(Staff::new(&cluster, Arc::clone(corpus), subject).await?);
+    let began = Instant::now();
     staff.load_indexes().await?;
+    let load_ms = millis(began.elapsed());
     staff.warm_briefings().await?;
     settle(&cluster, 2).await?;
     let costs = costs(&cluster, &staff).await?;
@@ -83,6 +86,9 @@ async fn measure(subject: &Subject, corpus: &Arc<Corpus>, rates: &[u32], seconds
     figures["episodes"] = json!(subject.episodes);
     figures["is_baseline"] = json!(subject.is_baseline);
     figures["resident_mb"] = resident(&cluster)?;
+    figures["load_ms"] = json!(load_ms);
+    figures["index_mb"] = json!(index_bytes(&cluster).await? / 1_000_000);
+    figures["disk_mb"] = disk(&cluster)?;
     figures["notes_read_back"] = json!(staff.check_notes().await?);
     figures["open_files"] = json!(open_files(cluster.pid(1)?)?);
     // An erasure compacts what has changed since the previous one, so the first costs more.
@@ -145,6 +151,23 @@ fn resident(cluster: &Cluster) -> Result<Value> {
     }
     let (nodes, gateways) = megabytes.split_at(3);
     Ok(json!({"nodes": nodes, "gateways": gateways}))
+}
+
+/// Of the leader, which has the most.
+async fn index_bytes(cluster: &Cluster) -> Result<u64> {
+    let status = cluster.admin("/status").await?;
+    let nodes = status["nodes"].as_array().into_iter().flatten();
+    let most = nodes.filter_map(|node| node["index_bytes"].as_u64()).max();
+    most.context("no node reports its indexes")
+}
+
+/// Of one node.
+fn disk(cluster: &Cluster) -> Result<Value> {
+    let store = cluster.node(1)?.data_dir.join("store");
+    let tables = disk_bytes(&store.join("db"))?;
+    // A small tenant stores no indexes.
+    let indexes = disk_bytes(&store.join("index")).unwrap_or(0);
+    Ok(json!({"tables": tables / 1_000_000, "indexes": indexes / 1_000_000}))
 }
 
 /// Milliseconds of all servers' CPU time for one call of each kind, with one client.
