@@ -1,9 +1,12 @@
 //! What an agent is told after a deletion. The product supplies the nearest lines, and the agent judges them.
 
+use waggle_domain::base::owner::{is_end_user, person_of};
+use waggle_domain::base::scope::name_key;
 use waggle_language::passage::PassageFinder;
 
 use super::prelude::*;
 use super::{audience, related_lines};
+use crate::auth::Caller;
 use crate::route::Call;
 
 /// The deleted texts that are searched for, and the lines of all searches that are shown.
@@ -50,9 +53,8 @@ fn summary(cx: &Context<'_>, forgotten: &wire::Forgotten) -> String {
     sentences.join(" ")
 }
 
-/// The best hits for the deleted texts, in turns, as IDs and lines.
-async fn nearest(cx: &Context<'_>, texts: &[String]) -> Result<Vec<(Vec<u8>, String)>, Fault> {
-    // A call by ID reaches end users and personal memories. These lines are a search's, so they get no further than one.
+/// A call by ID reaches end users and personal memories. The lines that it offers get no further than a search without a project.
+async fn searcher(cx: &Context<'_>) -> Result<Caller, Fault> {
     let search = cx.registry.iter().find(|entry| entry.name == "query_graph");
     let search = search.unwrap_or(cx.entry);
     let resolved = Box::pin(audience::resolve(
@@ -64,6 +66,19 @@ async fn nearest(cx: &Context<'_>, texts: &[String]) -> Result<Vec<(Vec<u8>, Str
         &mut Default::default(),
     ))
     .await?;
+    Ok(resolved.caller.into_owned())
+}
+
+fn is_within_reach(searcher: &Caller, scope: Option<&wire::Scope>) -> bool {
+    let key = name_key(scope.map_or("", |scope| &scope.project));
+    let identity = &searcher.identity;
+    let is_hidden =
+        (identity.hides_end_users && is_end_user(&key)) || (identity.hides_personal && person_of(&key).is_some());
+    !is_hidden
+}
+
+/// The best hits for the deleted texts, in turns, as IDs and lines.
+async fn nearest(cx: &Context<'_>, searcher: &Caller, texts: &[String]) -> Result<Vec<(Vec<u8>, String)>, Fault> {
     let mut ranked = Vec::new();
     for text in texts.iter().take(SEARCHES_MAX) {
         let request = wire::QueryRequest {
@@ -79,7 +94,7 @@ async fn nearest(cx: &Context<'_>, texts: &[String]) -> Result<Vec<(Vec<u8>, Str
             ..Default::default()
         };
         let call = Call::new(cx.call.request_id.clone(), cx.call.fingerprint, cx.call.deadline, false);
-        let mut found = cx.app.cluster.call(&resolved.caller, &call, request).await?;
+        let mut found = cx.app.cluster.call(searcher, &call, request).await?;
         // A date in the deleted text asks for no period.
         for turn in &mut found.turns {
             turn.outside_period = false;
@@ -122,12 +137,17 @@ fn add_list(report: &mut Vec<String>, heading: &str, mut lines: Vec<String>) {
 /// After a correction nothing is secret, so the agent is asked neither to delete more nor to leave its exchange unrecorded.
 pub(super) async fn report(cx: &Context<'_>, forgotten: &wire::Forgotten, is_correction: bool) -> Vec<String> {
     let mut report = vec![summary(cx, forgotten)];
-    if related_lines::may_show(cx) {
+    let searcher = searcher(cx).await;
+    report.extend(searcher.is_err().then(|| NOT_SEARCHED.to_owned()));
+    if let Ok(searcher) = &searcher
+        && related_lines::may_show(cx)
+    {
         let hits = [forgotten.kept.as_slice(), &forgotten.reopened].concat();
         let names = &cx.names_of(&hits, &[&forgotten.kept_turns], &[]).await;
         let lines = Lines { names, weak: false };
         let of_memories = |hits: &[wire::NodeHit]| {
             let memories = hits.iter().filter_map(|hit| Some((hit, hit.memory.as_ref()?)));
+            let memories = memories.filter(|(_, memory)| is_within_reach(searcher, memory.scope.as_ref()));
             Vec::from_iter(memories.map(|(hit, memory)| lines.memory(hit, memory, &memory.content)))
         };
         add_list(
@@ -139,7 +159,11 @@ pub(super) async fn report(cx: &Context<'_>, forgotten: &wire::Forgotten, is_cor
             return report;
         }
         let mut kept = of_memories(&forgotten.kept);
-        kept.extend(forgotten.kept_turns.iter().map(|turn| lines.turn(turn)));
+        for turn in &forgotten.kept_turns {
+            if is_within_reach(searcher, turn.scope.as_ref()) {
+                kept.push(lines.turn(turn));
+            }
+        }
         add_list(
             &mut report,
             "These came from the same words or exchange, and stay. Delete those that also say what is to be forgotten:",
@@ -148,7 +172,7 @@ pub(super) async fn report(cx: &Context<'_>, forgotten: &wire::Forgotten, is_cor
 
         let mut shown = Vec::from_iter(hits.iter().filter_map(|hit| Some(hit.memory.as_ref()?.id.clone())));
         shown.extend(forgotten.kept_turns.iter().map(|turn| turn.turn_id.clone()));
-        let found = nearest(cx, &forgotten.texts).await;
+        let found = nearest(cx, searcher, &forgotten.texts).await;
         report.extend(found.is_err().then(|| NOT_SEARCHED.to_owned()));
         let mut others = Vec::new();
         for (id, line) in found.unwrap_or_default() {

@@ -217,6 +217,22 @@ async fn a_reply_offers_no_words_of_an_end_user() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn forgetting_one_end_users_words_neither_hides_nor_shows_anothers() -> Result<()> {
+    let Office { cara, .. } = &Office::start().await?;
+    chat(
+        cara,
+        "p/users/bob",
+        &format!("{SECRET} Send the parcel to Quince Lane."),
+        "Noted.",
+    )
+    .await?;
+    let own = note(cara, "p/users/ada", SECRET).await?;
+    assert_has(&forget_as_asked(cara, &own, REQUEST).await?, &["1 memory"], &["Quince"]);
+    assert_has(&everything(cara, "p/users/bob").await?, &["landlord"], &[]);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn no_search_or_bundle_tells_of_forgotten_words_until_an_undo() -> Result<()> {
     let Office { cara, ben, .. } = &Office::start().await?;
     chat(cara, "p", SECRET, "Noted.").await?;

@@ -192,11 +192,14 @@ async fn watch_for(
     })
 }
 
-/// Rules 2 to 4 for the exchanges that are already recorded.
-async fn forget_in_exchanges(call: &Call, plan: &mut Plan, watch: Watch) -> Result<(), CallError> {
+/// Rules 2 to 4 for the exchanges that are already recorded. `projects` has the project keys of the deleted items.
+async fn forget_in_exchanges(call: &Call, plan: &mut Plan, watch: Watch, projects: &[String]) -> Result<(), CallError> {
     let recent = watch.at.plus(-RECENT);
     let mut rules = Rules::new(watch);
     for recorded in recorded::own_exchanges(call, search_texts(&rules.watch), &mut plan.exchanges).await? {
+        if recorded.is_of_another_user(call, projects) {
+            continue;
+        }
         let timing = if recorded.at >= recent {
             Timing::Recent
         } else {
@@ -246,7 +249,9 @@ pub(super) async fn handle(call: &Call, named: Vec<MemoryId>, reason: Reason) ->
         if !is_retry || !call.engine.watches.of(&call.tenant, new.owner).iter().any(is_its_own) {
             call.engine.watches.keep(&call.tenant, new.clone());
         }
-        Box::pin(forget_in_exchanges(call, &mut plan, new.clone())).await?;
+        let mut projects = Vec::from_iter(memories.iter().map(|memory| memory.scope.project_key()));
+        projects.extend(turns.iter().map(|turn| turn.scope.project_key()));
+        Box::pin(forget_in_exchanges(call, &mut plan, new.clone(), &projects)).await?;
         watch = Some(new);
         plan.command.watch = Some((owner(call), WatchChange::Deletion));
     }

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use waggle_domain::base::id::{Item, TurnId};
+use waggle_domain::base::owner::is_end_user;
+use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
 use waggle_recall::index::{Filter, Focus, IndexQuery, Items, Preferences, StateFilter};
 use waggle_recall::turns::exchange;
@@ -57,6 +59,13 @@ impl Known {
 }
 
 impl Recorded {
+    /// An application's key has written every user's exchanges, but the same words of another user are about that user. `projects` has
+    /// the project keys of what is deleted. A call for an end user finds only that user's exchanges.
+    pub(super) fn is_of_another_user(&self, call: &Call, projects: &[String]) -> bool {
+        let key = name_key(&self.exchange.project);
+        is_end_user(&key) && call.rights.viewer.end_user.is_none() && !projects.contains(&key)
+    }
+
     /// Each message with its sentences.
     pub(super) fn messages(&self) -> impl Iterator<Item = (&Message, &Wordings)> {
         let messages = &self.exchange.messages;
