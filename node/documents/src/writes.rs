@@ -158,13 +158,15 @@ pub(crate) fn plan(
     let stored_of = |slot: &Slot| matching.stored.get(slot.stored?);
     let is_same = |slot: &Slot| {
         let Some(stored) = stored_of(slot) else { return false };
-        let imported = &stored.digests;
-        let present = matching.units.digests(&slot.units);
+        let imported = &stored.place.units;
+        let present = matching.units.short_digests(&slot.units);
         // A new redaction rule is no change of the file, so it ends no correction.
         let is_only_masked = || {
-            let unmasked = Vec::from_iter(page.unmasked.iter().map(|(_, digest)| *digest));
+            let unmasked = Vec::from_iter(page.unmasked.iter().map(|(short, _)| *short));
             let is_in_file = unmasked.windows(imported.len().max(1)).any(|run| run == imported);
+            // Masking changes a short digest. If only a long one has changed, as by a leading number, then the file has.
             is_in_file
+                && present != *imported
                 && present
                     .iter()
                     .all(|unit| imported.contains(unit) || !unmasked.contains(unit))
@@ -172,7 +174,7 @@ pub(crate) fn plan(
         if matching.ends_deletions && stored.is_deleted() {
             return false;
         }
-        *imported == present || (stored.correction.is_some() && is_only_masked())
+        stored.digests == matching.units.digests(&slot.units) || (stored.correction.is_some() && is_only_masked())
     };
     let mut dropped = Vec::from_iter(matching.unsettled().into_iter().map(|index| &matching.stored[index]));
     dropped.retain(|stored| !is_masked_by_peer(matching, stored));

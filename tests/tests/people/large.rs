@@ -91,7 +91,8 @@ async fn a_project_is_served_whole_without_loading_the_others() -> Result<()> {
     // Studio and the command line ask for explanations.
     let explained = json!({"query": "ferry", "project": "shop", "explain": true});
     let explained = ana.tool("query_graph", explained).await?["explain"].take();
-    assert!(explained["index_documents"].as_u64() < Some(100), "{explained}");
+    let loaded = explained["index_documents"].as_u64().unwrap_or_default();
+    assert!((1..100).contains(&loaded), "{explained}");
     assert_eq!(ana.briefings("shop").await?[0], briefings[0]);
     ana.store("shop", "fact", "The ferry carries bicycles").await?;
     ana.store(".personal", "preference", "I like metric units").await?;

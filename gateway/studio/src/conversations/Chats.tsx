@@ -68,7 +68,7 @@ export function Chats({ page, preview }: { page: string; preview?: Preview }) {
                         {hasFilters ? (
                             <Pager {...pager}>{count(matching.length, "chat")}</Pager>
                         ) : (
-                            !shown.length && <p class="muted">No chat has been recorded yet.</p>
+                            !shown.length && !hasOlder && <p class="muted">No chat has been recorded yet.</p>
                         )}
                         {isCut && !preview && (
                             <p class="notice">

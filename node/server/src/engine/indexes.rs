@@ -208,9 +208,9 @@ impl Engine {
         }
     }
 
-    /// How the indexes of a search of the whole tenant stand, without loading them. A restricted caller does not learn its size.
-    pub(crate) fn index_status(&self, shard: ShardId, rows: TenantRows<'_>) -> IndexStatus {
-        let cover = self.unrestricted_cover(shard, rows.tenant(), &Reach::Tenant).ok();
+    /// How the indexes of a search stand, without loading them. A restricted caller does not learn its size.
+    pub(crate) fn index_status(&self, shard: ShardId, rows: TenantRows<'_>, reach: &Reach) -> IndexStatus {
+        let cover = self.unrestricted_cover(shard, rows.tenant(), reach).ok();
         let handles: Option<Vec<Handle>> = cover.and_then(|Cover { home, parts, .. }| {
             parts.iter().map(|(part, _)| self.indexes.lookup(&home, part)).collect()
         });

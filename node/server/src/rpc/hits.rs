@@ -20,6 +20,7 @@ use waggle_recall::turns::Ended;
 
 use super::views;
 use crate::engine::Engine;
+use crate::engine::indexes::Reach;
 use crate::error::CallError;
 
 pub(super) fn reply(
@@ -32,6 +33,7 @@ pub(super) fn reply(
 ) -> Result<QueryReply, CallError> {
     let view = View { rows, request };
     let counts = recall.search.counts;
+    let reach = Reach::of_search(&request.scope.project_key());
     let mut reply = QueryReply {
         total_in_scope: recall.total_in_scope,
         warnings,
@@ -41,7 +43,7 @@ pub(super) fn reply(
             removed_by_scope: counts.removed_by_scope as u64,
             removed_by_state: (counts.removed_closed + counts.removed_scheduled) as u64,
             removed_by_type_or_tag: counts.removed_by_type_or_tag as u64,
-            index_documents: engine.index_status(shard, rows).documents as u64,
+            index_documents: engine.index_status(shard, rows, &reach).documents as u64,
             best_cosine: recall.search.best_cosine.unwrap_or(0.0),
             model: engine.embedder.model().to_owned(),
         }),

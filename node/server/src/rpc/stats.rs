@@ -18,6 +18,7 @@ use super::scoped::{Also, Scoped, paged};
 use super::{feed, views};
 use crate::call::Call;
 use crate::engine::Engine;
+use crate::engine::indexes::Reach;
 use crate::error::CallError;
 
 /// Memories in the lists of the most recent and the best connected.
@@ -84,7 +85,7 @@ fn counted(
             })
         })
     });
-    let index = engine.index_status(shard, rows);
+    let index = engine.index_status(shard, rows, &Reach::Tenant);
     StatsReply {
         memories: counters.memories(),
         links: counters.links_total(),
