@@ -89,7 +89,7 @@ async fn refusals_differences_and_skipped_deletions_are_reported() -> Result<()>
     let ([a, b], [one, two]) = pair(folder.path()).await?;
     let erased = a.store("team", "The safe is in the cellar").await?;
     let doomed = a.store("team", "The account number is 4417").await?;
-    b.holds("4417", true).await?;
+    b.holds("number is 4417", true).await?;
     let policy = folder.path().join("policy.toml");
     std::fs::write(&policy, "[redaction]\nmask = [\"email\"]\n")?;
     operate(&two, &["policy", "apply", &policy.to_string_lossy(), "--tenant", "dev"])?;
@@ -121,7 +121,7 @@ async fn refusals_differences_and_skipped_deletions_are_reported() -> Result<()>
     reports(&a, "b", "skipped_deletions", json!(1)).await?;
     assert!(operate(&one, &["erase", "--tenant-id", "dev", "--status"])?.contains("Peer b has not confirmed"));
     b.run("share a team --direction both").await?;
-    b.holds("4417", false).await?;
+    b.holds("number is 4417", false).await?;
     reports(&a, "b", "skipped_deletions", json!(0)).await?;
     one.stop().and(two.stop())
 }
