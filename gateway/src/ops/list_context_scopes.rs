@@ -14,6 +14,7 @@ pub(super) struct ListContextScopes {
     /// Only sessions begun earlier
     before: Option<Time>,
     /// List only projects
+    #[schemars(extend("x-hidden" = true))]
     only_projects: bool,
     #[serde(flatten)]
     paging: Paging,
