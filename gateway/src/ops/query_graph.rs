@@ -17,6 +17,8 @@ const ECHO_BYTES_MAX: usize = 200;
 
 /// The part of a text's budget that shows what came of the best hit.
 const THREAD_ONE_IN: u32 = 3;
+const HOW_TO_LIST: &str = "`since` without a query lists the whole period";
+const HOW_TO_NARROW: &str = "`by` names one writer, or me";
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct QueryGraph {
@@ -299,6 +301,14 @@ impl Operation for QueryGraph {
             notes.push(format!(
                 "only {which} project was searched; with the project .all, other projects are too"
             ));
+        }
+        // A question about a period may mean all of it, or the asker's own part. Only the agent can tell.
+        let read = found.interpreted.as_ref();
+        let has_period = read.is_some_and(|read| read.period_from.or(read.period_to).is_some());
+        let is_question = !request.query.trim().is_empty() && cx.walk.is_none();
+        if has_period && is_question && !is_narrowed && cx.caller.identity.end_user.is_none() {
+            let how = if found.is_news { HOW_TO_NARROW } else { HOW_TO_LIST };
+            notes.push(how.to_owned());
         }
         notes.extend(super::threads::note_on_gaps(&found.threads));
         let mut items = cx.unseen(items(

@@ -49,6 +49,11 @@ async fn since_and_until_filter_with_and_without_a_query() -> Result<()> {
     store(ben, "The canteen has a new cook", json!({})).await?;
     let listed = cara.agent("query_graph", week).await?;
     assert!(lines(&listed).len() == 1 && listed.contains("cook"), "{listed}");
+    // A question may mean the asker's own part of a period, or all of a period in which something matches.
+    assert!(listed.contains("`by` names one writer"), "{listed}");
+    let matched = json!({"query": "Who is the new cook of the canteen this week?"});
+    let matched = cara.agent("query_graph", matched).await?;
+    assert!(matched.contains("`since` without a query"), "{matched}");
     Ok(())
 }
 
