@@ -167,6 +167,10 @@ fn a_pipe_gets_whole_texts_and_a_dash_reads_standard_input() {
         assert!(must(home, words).contains(&long));
         assert!(stdout(&at_terminal(home, "", words)).contains('…'));
     }
+    for query in ["ferry", ""] {
+        let found = must(home, &["memory", "search", query, "--since", "this week"]);
+        assert!(found.contains("  rule  "), "{found}");
+    }
     let listed: Value = serde_json::from_str(&must(home, &["memory", "list", "--json"])).expect("JSON");
     assert_eq!(
         [&listed["nodes"][0]["content"], &listed["nodes"][0]["kind"]],

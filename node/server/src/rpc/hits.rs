@@ -254,11 +254,13 @@ impl View<'_> {
 
     fn memory(&self, entry: &Entry, hit: &MemoryHit) -> wire::NodeHit {
         let explain = match &hit.path {
-            Some(path) => Some(HitExplain {
+            Some(path) => HitExplain {
                 path: path.iter().map(|link| link.bytes().to_vec()).collect(),
                 ..HitExplain::default()
-            }),
-            None => hit.matches.then(|| explained(&entry.hit)),
+            },
+            None if hit.matches => explained(&entry.hit),
+            // A listed memory or a successor has no scores of its own.
+            None => HitExplain::default(),
         };
         wire::NodeHit {
             memory: Some(views::brief_with(
@@ -272,7 +274,7 @@ impl View<'_> {
             turn_ids: entry.hit.turns.iter().map(|turn| turn.bytes().to_vec()).collect(),
             learned_later: hit.learned_later,
             outside_period: entry.outside_period,
-            explain: explain.filter(|_| self.request.explain),
+            explain: self.request.explain.then_some(explain),
             possibly_outdated: entry.possibly_outdated,
             passage_start: hit.passage_start.and_then(|start| u32::try_from(start).ok()),
             replaces: hit.replaces.clone().unwrap_or_default(),
