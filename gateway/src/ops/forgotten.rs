@@ -56,7 +56,7 @@ fn summary(cx: &Context<'_>, forgotten: &wire::Forgotten) -> String {
 /// A call by ID reaches end users and personal memories. The lines that it offers get no further than a search without a project.
 async fn searcher(cx: &Context<'_>) -> Result<Caller, Fault> {
     let search = cx.registry.iter().find(|entry| entry.name == "query_graph");
-    let search = search.unwrap_or(cx.entry);
+    let search = search.ok_or_else(Fault::internal)?;
     let resolved = Box::pin(audience::resolve(
         cx.app,
         cx.caller,

@@ -134,6 +134,16 @@ impl Call {
         call
     }
 
+    /// The same call, as if it had named the end user with this project key.
+    pub(crate) fn for_end_user(&self, project_key: &str) -> Self {
+        let mut call = self.clone();
+        let viewer = Arc::make_mut(&mut call.rights.viewer);
+        viewer.end_user = Some(project_key.to_owned());
+        viewer.person = None;
+        call.rights.hides_end_users = false;
+        call
+    }
+
     /// The call that reads what has been deleted from `project`, so that the caller's write does not store it again.
     pub(crate) async fn for_deletion_check(&self, project: &str) -> Result<Self, CallError> {
         let view = self.current_view().await?;

@@ -3,6 +3,7 @@
 
 mod arrivals;
 mod compare;
+mod end_user;
 mod plan;
 mod private;
 mod quote;
@@ -28,7 +29,7 @@ use crate::call::{Call, ReadAccess};
 use crate::engine::watches::{NextChat, Watch, WholeExchanges};
 use crate::error::CallError;
 use crate::guards::access::WriteAccess;
-pub(super) use arrivals::{Screened, after_chat, after_episode, before_chat, before_episodes, is_watched};
+pub(super) use arrivals::{Screened, after_chat, after_handoff, before_chat, before_handoff, is_watched};
 use compare::Statements;
 use plan::Plan;
 pub(super) use plan::is_only_derived;
@@ -192,14 +193,11 @@ async fn watch_for(
     })
 }
 
-/// Rules 2 to 4 for the exchanges that are already recorded. `projects` has the project keys of the deleted items.
-async fn forget_in_exchanges(call: &Call, plan: &mut Plan, watch: Watch, projects: &[String]) -> Result<(), CallError> {
+/// Rules 2 to 4 for the exchanges that are already recorded.
+async fn forget_in_exchanges(call: &Call, plan: &mut Plan, watch: Watch) -> Result<(), CallError> {
     let recent = watch.at.plus(-RECENT);
     let mut rules = Rules::new(watch);
     for recorded in recorded::own_exchanges(call, search_texts(&rules.watch), &mut plan.exchanges).await? {
-        if recorded.is_of_another_user(call, projects) {
-            continue;
-        }
         let timing = if recorded.at >= recent {
             Timing::Recent
         } else {
@@ -219,6 +217,10 @@ pub(super) async fn handle(call: &Call, named: Vec<MemoryId>, reason: Reason) ->
         return Err(CallError::invalid("also", format!("at most {IDS_PER_CALL_MAX} ids")));
     }
     call.linearize().await?;
+    let call = &match reason {
+        Reason::Unstated => call.clone(),
+        _ => end_user::call_for_items(call, named.clone()).await?,
+    };
     let first = named[0];
     let is_retry = call.first_outcome().await?.is_some();
     let (memories, turns) = if is_retry {
@@ -249,9 +251,7 @@ pub(super) async fn handle(call: &Call, named: Vec<MemoryId>, reason: Reason) ->
         if !is_retry || !call.engine.watches.of(&call.tenant, new.owner).iter().any(is_its_own) {
             call.engine.watches.keep(&call.tenant, new.clone());
         }
-        let mut projects = Vec::from_iter(memories.iter().map(|memory| memory.scope.project_key()));
-        projects.extend(turns.iter().map(|turn| turn.scope.project_key()));
-        Box::pin(forget_in_exchanges(call, &mut plan, new.clone(), &projects)).await?;
+        Box::pin(forget_in_exchanges(call, &mut plan, new.clone())).await?;
         watch = Some(new);
         plan.command.watch = Some((owner(call), WatchChange::Deletion));
     }

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use waggle_domain::base::kind::Role;
+use waggle_domain::base::owner::is_end_user;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::graph::memory::VectorDraft;
@@ -141,6 +142,17 @@ impl Handoff {
         self.call.engine.clock.monotonic() >= self.until
     }
 
+    /// The call whose watches apply, if it has any. A hand-off may name an end user by the project alone.
+    async fn watched_call(&self) -> Result<Option<Call>, CallError> {
+        let key = self.scope.project_key();
+        let call = if is_end_user(&key) && self.call.rights.viewer.end_user.is_none() {
+            self.call.for_end_user(&key)
+        } else {
+            self.call.clone()
+        };
+        Ok(super::forget::is_watched(&call).await?.then_some(call))
+    }
+
     /// What a hand-off would do, without what only extraction can tell.
     fn foresee(&mut self, sequence: &Sequence, found: &Windows) {
         let new = sequence.new_positions().count();
@@ -207,11 +219,12 @@ impl Handoff {
                 },
             })
             .collect::<Vec<_>>();
-        if self.episodes && super::forget::is_watched(&self.call).await? {
-            Box::pin(super::forget::before_episodes(
-                &self.call,
+        if let Some(call) = self.watched_call().await? {
+            Box::pin(super::forget::before_handoff(
+                &call,
                 &self.scope.project,
                 &messages,
+                self.episodes,
             ))
             .await?;
         }
@@ -249,6 +262,7 @@ impl Handoff {
     /// Extracts from the logical turns that hold something that nobody extracted from.
     async fn extract(&mut self, sequence: &Sequence, found: &Windows) -> Result<(), CallError> {
         let mut open = sequence.open_pairs(found).peekable();
+        let mut watched = None;
         if open.peek().is_some() {
             // Nobody looks at these turns a second time, so they wait for the index that finds similar memories.
             let project_key = self.scope.project_key();
@@ -257,8 +271,8 @@ impl Handoff {
             if let Ok(warmed) = tokio::time::timeout(left, warm).await {
                 warmed?;
             }
+            watched = self.watched_call().await?;
         }
-        let is_watched = self.episodes && open.peek().is_some() && super::forget::is_watched(&self.call).await?;
         while let Some(pair) = open.next() {
             if self.time_is_up() {
                 self.reply.logical_turns_left = count(1 + open.count());
@@ -267,8 +281,8 @@ impl Handoff {
             let members = sequence.turns_of(pair);
             // Before the extraction, so that a hook which tries again completes it.
             let mut screened = Screened::default();
-            if is_watched {
-                screened = Box::pin(super::forget::after_episode(&self.call, &members)).await?;
+            if let Some(call) = &watched {
+                screened = Box::pin(super::forget::after_handoff(call, &members, self.episodes)).await?;
             }
             let read = extraction::extract_pair(&self.call, &self.scope, &members, self.episodes, &screened).await?;
             self.reply.logical_turns += u32::from(read.done);

@@ -147,12 +147,23 @@ pub(in crate::rpc) async fn after_chat(
     Ok(())
 }
 
-/// For the messages that hooks are about to store. This also covers a prompt that never got an answer, and a conversation that then
+/// The period whose watches apply to an exchange of a hand-off, and how. Hooks tell when an episode ran. An application records an
+/// exchange some time after its model has answered, and could not repeat one that is refused as a chat may be.
+fn watched_during(said: Range<Millis>, is_episode: bool) -> (Range<Millis>, Timing) {
+    if is_episode {
+        (said, Timing::Episode)
+    } else {
+        (said.start.plus(-RECENT)..said.end.plus(RECENT), Timing::Recent)
+    }
+}
+
+/// For the messages that a hand-off is about to store. This also covers a prompt that never got an answer, and a conversation that then
 /// waits for approval.
-pub(in crate::rpc) async fn before_episodes(
+pub(in crate::rpc) async fn before_handoff(
     call: &Call,
     project: &str,
     messages: &[NewMessage],
+    is_episode: bool,
 ) -> Result<(), CallError> {
     let now = call.engine.clock.wall();
     let continues = |one: &NewMessage, next: &NewMessage| one.turn.role == Role::User || next.turn.role != Role::User;
@@ -160,16 +171,14 @@ pub(in crate::rpc) async fn before_episodes(
         let [first, last] = [&episode[0].turn, &episode[episode.len() - 1].turn];
         // A turn that arrives before its own time shows how far its laptop's clock is ahead.
         let ahead = (last.observed_at.0 - now.0).max(0);
-        let lasts = if last.role == Role::User {
+        let lasts = if is_episode && last.role == Role::User {
             UNANSWERED_MAX
         } else {
             SKEW_MAX
         };
-        let watches = watches_in(
-            call,
-            first.observed_at.plus(-ahead)..last.observed_at.plus(lasts - ahead),
-        )
-        .await?;
+        let said = first.observed_at.plus(-ahead)..last.observed_at.plus(lasts - ahead);
+        let (period, timing) = watched_during(said, is_episode);
+        let watches = watches_in(call, period).await?;
         if watches.is_empty() || first.role != Role::User {
             continue;
         }
@@ -185,13 +194,13 @@ pub(in crate::rpc) async fn before_episodes(
                 text: turn.text.clone(),
             });
         }
-        let (_, plan) = compare(call, watches, &exchange, Timing::Episode).await?;
+        let (_, plan) = compare(call, watches, &exchange, timing).await?;
         plan.propose_spans(call).await?;
     }
     Ok(())
 }
 
-/// Whether the caller has any watch. Without one, no episode needs [`after_episode`].
+/// Whether the caller has any watch. Without one, no exchange needs [`after_handoff`].
 pub(in crate::rpc) async fn is_watched(call: &Call) -> Result<bool, CallError> {
     let owner = owner(call);
     if !call.engine.watches.of(&call.tenant, owner).is_empty() {
@@ -202,19 +211,24 @@ pub(in crate::rpc) async fn is_watched(call: &Call) -> Result<bool, CallError> {
         .await
 }
 
-/// For an episode that hooks have recorded, perhaps in several parts. It is compared with what the caller's agents did while it ran.
-pub(in crate::rpc) async fn after_episode(call: &Call, members: &[TurnId]) -> Result<Screened, CallError> {
+/// For an exchange that a hand-off has recorded, perhaps in several parts. It is compared with what the caller's agents did meanwhile.
+pub(in crate::rpc) async fn after_handoff(
+    call: &Call,
+    members: &[TurnId],
+    is_episode: bool,
+) -> Result<Screened, CallError> {
     let members = members.to_vec();
     let reader = call.with_access(ReadAccess::WritableTranscripts);
     let found = reader.read(move |_, rows| {
         let turns = turns_of(rows, &members);
         Ok((period_of(&turns), Exchange::read(rows, &turns)))
     });
-    let (Some(period), exchange) = found.await? else {
+    let (Some(said), exchange) = found.await? else {
         return Ok(Screened::default());
     };
+    let (period, timing) = watched_during(said, is_episode);
     let watches = watches_in(call, period).await?;
-    let (screened, plan) = compare(call, watches, &exchange, Timing::Episode).await?;
+    let (screened, plan) = compare(call, watches, &exchange, timing).await?;
     plan.propose_spans(call).await?;
     Ok(screened)
 }

@@ -301,7 +301,6 @@ impl Plan {
         statements.add(&memory.content, 1);
         let start = &memory.content[..memory.content.floor_char_boundary(SEARCHED_BYTES_MAX)];
         let mut candidates = own_exchanges(call, vec![start.to_owned()], &mut self.exchanges).await?;
-        candidates.retain(|recorded| !recorded.is_of_another_user(call, &[memory.scope.project_key()]));
         for at in stored_at {
             candidates.sort_by_key(|recorded| ((recorded.at.0 - at.0).abs(), std::cmp::Reverse(recorded.at)));
             let nearest = candidates.iter().find(|recorded| {

@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use waggle_domain::base::id::{Item, TurnId};
-use waggle_domain::base::owner::is_end_user;
-use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
+use waggle_domain::governance::permissions::Permissions;
 use waggle_recall::index::{Filter, Focus, IndexQuery, Items, Preferences, StateFilter};
 use waggle_recall::turns::exchange;
 
@@ -59,13 +58,6 @@ impl Known {
 }
 
 impl Recorded {
-    /// An application's key has written every user's exchanges, but the same words of another user are about that user. `projects` has
-    /// the project keys of what is deleted. A call for an end user finds only that user's exchanges.
-    pub(super) fn is_of_another_user(&self, call: &Call, projects: &[String]) -> bool {
-        let key = name_key(&self.exchange.project);
-        is_end_user(&key) && call.rights.viewer.end_user.is_none() && !projects.contains(&key)
-    }
-
     /// Each message with its sentences.
     pub(super) fn messages(&self) -> impl Iterator<Item = (&Message, &Wordings)> {
         let messages = &self.exchange.messages;
@@ -133,8 +125,15 @@ async fn search_in(
     let found = reader.read(move |engine, rows| {
         let now = engine.now(rows);
         let index = engine.index(&cover)?;
+        // One key writes the exchanges of all end users. The index leaves out other users' equal words, which could fill all hits.
+        let viewer = &caller.rights.viewer;
+        let view = rows.permissions().cloned();
+        let view = view.unwrap_or_else(|| Permissions::of_viewer(None, viewer));
+        let view = view.hiding_end_users(viewer.end_user.is_none());
         let filter = Filter {
             items: Items::Turns,
+            projects: viewer.end_user.clone().map(|user| vec![user]),
+            tenant_wide: false,
             state: StateFilter::At {
                 at: now,
                 closed: true,
@@ -157,7 +156,7 @@ async fn search_in(
                 tuning: &engine.tuning,
             };
             let focus = Focus {
-                permissions: rows.permissions(),
+                permissions: Some(&view),
                 ..Focus::default()
             };
             let answer = index.read().search(&query, focus);

@@ -78,7 +78,7 @@ impl Exchange {
 pub(super) enum Timing {
     /// More than ten minutes before.
     Earlier,
-    /// In the ten minutes before.
+    /// In the ten minutes before, or by an application's hand-off in the ten minutes after.
     Recent,
     /// By hooks, and the call happened while it ran.
     Episode,
