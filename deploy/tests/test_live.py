@@ -15,7 +15,6 @@ from support import DEPLOY, WAGGLE, Case, clean_environment, run, until
 
 PROMETHEUS = f"{NETWORK}.1:9090"
 NGINX = f"{NETWORK}.2"
-LEGACY_NAME = 'waggle_gateway_response_bytes counter metrics should have "_total" suffix'
 
 
 def fetch(url: str, headers: dict[str, str], body: object = None, tls: ssl.SSLContext | None = None) -> str:
@@ -49,6 +48,8 @@ class Live(Case):
         self.admin(compose, "site", "accept", "-", text=self.admin(helm, "site", "invite", "compose", "--as", "helm"))
         self.admin(helm, "site", "share", "compose", "*", "--tenant-id", "team")
         self.admin(compose, "site", "share", "helm", "*", "--tenant-id", "team")
+        config = helm.pods[-1].root / "etc/waggle/gateway.toml"
+        run(WAGGLE, "backup", "create", "--config", config, "--to", self.dir / "backup", env=clean_environment(self.dir))
         self.start_prometheus(sites)
 
         stop = threading.Event()
@@ -135,8 +136,7 @@ class Live(Case):
                 page = fetch(f"http://{pod.metrics}/metrics", {"Authorization": f"Bearer {TOKEN}"})
                 command = ["promtool", "check", "metrics"]
                 lint = subprocess.run(command, input=page, capture_output=True, text=True, check=False)
-                expected = [LEGACY_NAME] if pod.role == "gateway" else []
-                self.assertEqual((lint.stdout + lint.stderr).splitlines(), expected)
+                self.assertEqual(lint.stdout + lint.stderr, "")
 
     def check_nginx(self, site: Site, key: str) -> None:
         """The first upstream is down, so nginx must use the second."""
