@@ -337,7 +337,8 @@ async fn a_released_site_and_this_one_exchange_data_before_and_after_finalizing(
         // Leaders are still being balanced after the restarts, and the connection follows that of the meta shard.
         let verified = eventually(async || b.run("verify a --dry-run").await).await?;
         assert_eq!(verified["equal"], true, "{stage}");
-        cluster.post("/api/admin/cluster/finalize-upgrade", &json!({})).await?;
+        // A restarted node reports its formats in the background.
+        eventually(async || cluster.post("/api/admin/cluster/finalize-upgrade", &json!({})).await).await?;
     }
 
     let hana = Caller::operator(&cluster.dev)?
