@@ -60,7 +60,8 @@ pub(super) fn reword(history: &mut History, step: &Step, request: Option<fn(&str
     let mut new = history.invent('a', old.form, old.home, step.who);
     new.item.clone_from(&old.item);
     let mut arguments = json!({"node_id": history.id_of(step.who, &old)?, "label": new.text, "content": new.text});
-    if is_own_note(&old) && step.number % 2 == 1 {
+    // During an outage, the editor's site may have an earlier wording, which lacks the passage.
+    if is_own_note(&old) && step.number % 2 == 1 && history.outage.is_none() {
         arguments = json!({"node_id": arguments["node_id"], "label": new.text, "old": old.text, "new": new.text});
     }
     if let Some(request) = request {
