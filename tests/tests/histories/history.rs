@@ -212,6 +212,9 @@ impl History {
         };
         found.retain(|item| wordings.iter().any(|one| has_key(item, one)));
         applies_if(found.len() == 1)?;
+        // If a user's words are hidden, only the answer that repeats them is found. The letters before `m` are the user's.
+        let is_users = statement.name.ends_with(|letter| letter < 'm');
+        applies_if(statement.form != Form::Said || is_users == (found[0]["role"] == "user"))?;
         let id = text(&found[0], id).to_owned();
         if statement.form != Form::Said {
             self.handled.retain(|earlier| *earlier != id);

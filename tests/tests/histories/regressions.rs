@@ -289,3 +289,27 @@ fn a_note_is_replaced_in_a_project_that_began_with_imported_conversations() -> R
         5 replace by=Bot in=depot of=4a
     ")
 }
+
+#[test]
+#[rustfmt::skip]
+fn a_request_that_is_like_an_earlier_one_may_stay_hidden_after_its_undo() -> Result<()> {
+    holds(1, "
+        3 store by=Bot in=acme/api decision shared
+        8 store by=Admin in=acme/api fact shared
+        9 forget by=Ana in=acme/api of=8a reworded with-task chat now
+        10 forget by=Ana in=acme/api of=3a reworded alone chat now
+        18 undo by=Ana in=acme/api of=10
+    ")
+}
+
+#[test]
+#[rustfmt::skip]
+fn two_sites_that_move_one_note_each_keep_a_copy() -> Result<()> {
+    holds(2, "
+        2 decide by=Ana in=depot
+        10 disconnect by=Kei in=shop
+        13 move by=Kei in=shop of=2a
+        18 move by=Ana in=acme/api of=13.2a
+        25 reconnect by=Ana in=shop
+    ")
+}

@@ -251,6 +251,10 @@ pub(super) fn forget(history: &mut History, step: &Step) -> Result<()> {
     let is_taken = |one: &Statement| topics.contains(&(&one.item, &one.key));
     history.model.mark(is_taken, Fate::Hidden, Some(why));
     let mut marks = vec![hidden];
+    // The earlier request's quote finds this one in the same way.
+    if !step.has("verbatim") && !topics.is_empty() {
+        marks.push(history.model.new_mark(Fate::Hidden, Some(why)));
+    }
     if note.was_private {
         let why = "the words of a private note may stay hidden after an undo";
         marks.push(history.model.new_mark(Fate::Hidden, Some(why)));

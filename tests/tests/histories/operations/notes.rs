@@ -176,7 +176,8 @@ pub(super) fn relocate(history: &mut History, step: &Step) -> Result<()> {
         model.mark(|one| one.name == note.name, Fate::Ended, None);
     }
     if !is_exposed {
-        model.mark(|one| items.contains(&one.item), Fate::Deleted, doubt);
+        let rival = has_moved_unseen.then_some("two sites that move one note during an outage each make a copy");
+        model.mark(|one| items.contains(&one.item), Fate::Deleted, doubt.or(rival));
     }
     if model.is_private(step.project) || doubt.is_some() {
         let why = Some("a note that gets fewer readers may take its words from conversations");
