@@ -126,6 +126,7 @@ class Cluster:
     def create_tenant(self) -> Path:
         """Returns the file of its key."""
         self.workspace.run(f"tenant create --tenant-id bench {self.admin}")
+        self.workspace.run(f"project add * --tenant-id bench {self.admin}")
         return self.create_key("bench")
 
     def create_key(self, tenant: str) -> Path:
