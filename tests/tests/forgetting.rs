@@ -2,6 +2,7 @@
 
 mod agents;
 mod corrections;
+mod end_users;
 mod interruptions;
 mod messages;
 mod readers;

@@ -8,11 +8,11 @@ use waggle_tests::server::Dev;
 use super::agents::{episode, restore};
 use super::{Office, chat, everything, forget, forget_as_asked, handle, memory_with, note, search, turns};
 
-const SECRET: &str = "The landlord is suing the bakery next door.";
-const REQUEST: &str = "Scratch my remark on that lawsuit, it was told in confidence.";
+pub(super) const SECRET: &str = "The landlord is suing the bakery next door.";
+pub(super) const REQUEST: &str = "Scratch my remark on that lawsuit, it was told in confidence.";
 const DONE: &str = "I no longer know who takes whom to court.";
 
-fn assert_has(text: &str, present: &[&str], absent: &[&str]) {
+pub(super) fn assert_has(text: &str, present: &[&str], absent: &[&str]) {
     for words in present {
         assert!(text.contains(words), "{words:?} is missing from {text}");
     }
@@ -203,20 +203,6 @@ async fn a_reply_offers_only_what_can_be_deleted_and_a_gone_handle_fails_no_othe
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reply_offers_no_words_of_an_end_user() -> Result<()> {
-    let Office { cara, ben, .. } = &Office::start().await?;
-    let customers = note(cara, "p/users/ada", "The landlord sues the bakery.").await?;
-    let colleagues = note(cara, "p", "The bakery is being sued by our landlord.").await?;
-    let own = note(ben, "p", SECRET).await?;
-    assert_has(
-        &forget_as_asked(ben, &own, REQUEST).await?,
-        &[&colleagues],
-        &[&customers],
-    );
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_reply_offers_personal_lines_only_where_hooks_do_not_record() -> Result<()> {
     for is_recorded in [true, false] {
         let Office { cara, .. } = &Office::start().await?;
@@ -225,78 +211,6 @@ async fn a_reply_offers_personal_lines_only_where_hooks_do_not_record() -> Resul
         let bridge = cara.with_header("waggle-repository", "p");
         let reply = forget_as_asked(if is_recorded { &bridge } else { cara }, &shared, REQUEST).await?;
         assert_eq!(reply.contains(&personal), !is_recorded, "{reply}");
-    }
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn forgetting_one_end_users_words_neither_hides_nor_shows_anothers() -> Result<()> {
-    let Office { cara, .. } = &Office::start().await?;
-    chat(
-        cara,
-        "p/users/bob",
-        &format!("{SECRET} Send the parcel to Quince Lane."),
-        "Noted.",
-    )
-    .await?;
-    let own = note(cara, "p/users/ada", SECRET).await?;
-    assert_has(&forget_as_asked(cara, &own, REQUEST).await?, &["1 memory"], &["Quince"]);
-    assert_has(&everything(cara, "p/users/bob").await?, &["landlord"], &[]);
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn equal_words_of_many_end_users_do_not_keep_one_users_readable() -> Result<()> {
-    let Office { cara, .. } = &Office::start().await?;
-    let longer = format!("{SECRET} Send the parcel to Quince Lane, and ring twice at the green door.");
-    chat(cara, "p/users/ada", &longer, "Noted.").await?;
-    for user in 0..20 {
-        chat(cara, &format!("p/users/u{user}"), SECRET, "Noted.").await?;
-    }
-    let own = note(cara, "p/users/ada", SECRET).await?;
-    forget_as_asked(cara, &own, REQUEST).await?;
-    assert_has(&turns(cara, "p/users/ada").await?, &["Quince"], &["landlord"]);
-    assert_has(&turns(cara, "p/users/u7").await?, &["landlord"], &[]);
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_deletion_by_id_is_for_the_end_user_who_has_the_item() -> Result<()> {
-    let Office { cara, .. } = &Office::start().await?;
-    chat(cara, "p/users", SECRET, "Noted.").await?;
-    let adas = note(cara, "p/users/ada", SECRET).await?;
-    let bobs = cara.store("p/users/bob", "The parcel goes to Quince Lane.").await?;
-    let both = json!({"node_id": adas, "also": [bobs], "reason": "asked_to_forget"});
-    let (status, refusal) = cara.send("POST /api/tools/delete_node", &both).await?;
-    assert!(status == 400 && refusal.contains("for each end user"), "{refusal}");
-
-    forget_as_asked(cara, &adas, REQUEST).await?;
-    chat(cara, "p/users/ada", &format!("{REQUEST} {SECRET}"), "Done.").await?;
-    assert_has(&turns(cara, "p/users/ada").await?, &[], &["lawsuit", "landlord"]);
-    assert_has(&turns(cara, "p/users").await?, &["landlord"], &[]);
-
-    // The request comes after a plain deletion.
-    let request = "Drop that delivery address of mine, I have moved away.";
-    cara.tool("delete_node", json!({"node_id": bobs})).await?;
-    chat(cara, "p/users/bob", request, "Done.").await?;
-    forget_as_asked(cara, &bobs, request).await?;
-    assert_has(&turns(cara, "p/users/bob").await?, &[], &["moved away"]);
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_request_that_an_application_hands_off_afterwards_is_hidden_and_nothing_else() -> Result<()> {
-    let Office { cara, .. } = &Office::start().await?;
-    let request = "Forget that I am allergic to latex.";
-    for project in ["p/users/ada", "p"] {
-        let allergy = note(cara, project, "I am allergic to latex.").await?;
-        forget_as_asked(cara, &allergy, request).await?;
-        for (session, said) in [("one", "Which gloves are in stock?"), ("two", request)] {
-            let messages = json!([{"role": "user", "content": said}, {"role": "assistant", "content": "Done."}]);
-            let body = json!({"project": project, "session_id": session, "messages": messages});
-            cara.call("POST /api/transcripts/handoff", body).await?;
-        }
-        assert_has(&everything(cara, project).await?, &["gloves"], &["latex"]);
     }
     Ok(())
 }
