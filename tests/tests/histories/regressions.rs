@@ -304,7 +304,7 @@ fn a_request_that_is_like_an_earlier_one_may_stay_hidden_after_its_undo() -> Res
 
 #[test]
 #[rustfmt::skip]
-fn two_sites_that_move_one_note_each_keep_a_copy() -> Result<()> {
+fn two_sites_may_move_one_note_during_an_outage() -> Result<()> {
     holds(2, "
         2 decide by=Ana in=depot
         10 disconnect by=Kei in=shop

@@ -251,9 +251,17 @@ pub(super) fn forget(history: &mut History, step: &Step) -> Result<()> {
     let is_taken = |one: &Statement| topics.contains(&(&one.item, &one.key));
     history.model.mark(is_taken, Fate::Hidden, Some(why));
     let mut marks = vec![hidden];
-    // The earlier request's quote finds this one in the same way.
-    if !step.has("verbatim") && !topics.is_empty() {
-        marks.push(history.model.new_mark(Fate::Hidden, Some(why)));
+    // An earlier request's quote finds this one in the same way, until that deletion is undone.
+    let is_request = |one: &&Statement| is_theirs(one) && one.text.starts_with(REWORDED) && !step.has("verbatim");
+    for earlier in writable.statements.iter().filter(is_request) {
+        for mark in &earlier.marks {
+            if mark.fate == Fate::Hidden && mark.depends_on.is_some() {
+                marks.push(Mark {
+                    depends_on: mark.depends_on.clone(),
+                    ..history.model.new_mark(Fate::Hidden, Some(why))
+                });
+            }
+        }
     }
     if note.was_private {
         let why = "the words of a private note may stay hidden after an undo";

@@ -60,8 +60,8 @@ pub(super) fn reword(history: &mut History, step: &Step, request: Option<fn(&str
     let mut new = history.invent('a', old.form, old.home, step.who);
     new.item.clone_from(&old.item);
     let mut arguments = json!({"node_id": history.id_of(step.who, &old)?, "label": new.text, "content": new.text});
-    // During an outage, the editor's site may have an earlier wording, which lacks the passage.
-    if is_own_note(&old) && step.number % 2 == 1 && history.outage.is_none() {
+    let is_passage = is_own_note(&old) && step.number % 2 == 1;
+    if is_passage {
         arguments = json!({"node_id": arguments["node_id"], "label": new.text, "old": old.text, "new": new.text});
     }
     if let Some(request) = request {
@@ -69,6 +69,8 @@ pub(super) fn reword(history: &mut History, step: &Step, request: Option<fn(&str
     }
     let edited = history.agent(step.who, "update_node", arguments);
     let edited = may_be_refused(edited, history.model.closed.contains(old.home), "its project is closed");
+    let may_be_unknown = is_passage && history.is_from_this_outage(&old);
+    let edited = may_be_refused(edited, may_be_unknown, "this site may have an earlier wording");
     history.permitted(step.who, old.home, edited)?;
     history.model.mark(|one| one.name == old.name, Fate::Reworded, None);
     history.model.statements.push(new.clone());
@@ -140,6 +142,7 @@ pub(super) fn relocate(history: &mut History, step: &Step) -> Result<()> {
     );
     history.permitted(step.who, note.home, history.permitted(step.who, step.project, moved))?;
 
+    let has_rival = has_moved_unseen && history.is_from_this_outage(&note);
     let model = &mut history.model;
     let items = with_replaced(model, &note.item);
     let is_exposed = model.exposes(note.home, step.project);
@@ -176,7 +179,7 @@ pub(super) fn relocate(history: &mut History, step: &Step) -> Result<()> {
         model.mark(|one| one.name == note.name, Fate::Ended, None);
     }
     if !is_exposed {
-        let rival = has_moved_unseen.then_some("two sites that move one note during an outage each make a copy");
+        let rival = has_rival.then_some("two sites that move one note during an outage each make a copy");
         model.mark(|one| items.contains(&one.item), Fate::Deleted, doubt.or(rival));
     }
     if model.is_private(step.project) || doubt.is_some() {

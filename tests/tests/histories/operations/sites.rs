@@ -34,6 +34,13 @@ impl History {
         self.outage.is_none() || !CROSSING.contains(&project)
     }
 
+    /// Whether a wording or a moved copy is newer than the loss of the link, so that only one site has it.
+    pub(crate) fn is_from_this_outage(&self, statement: &Statement) -> bool {
+        let digits = statement.name.split(|letter: char| !letter.is_ascii_digit()).next();
+        let made_in = digits.and_then(|digits| digits.parse().ok()).unwrap_or(0);
+        self.outage.is_some() && self.outages.last().is_some_and(|steps| steps.contains(&made_in))
+    }
+
     /// A branch asks for its main office's decisions every few seconds.
     fn await_branch(&self) -> Result<()> {
         let operators = [self.servers.operator(0)?, self.servers.operator(1)?];
