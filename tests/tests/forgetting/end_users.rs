@@ -79,9 +79,9 @@ async fn a_deletion_by_id_is_for_the_end_user_who_has_the_item() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_that_an_application_hands_off_afterwards_is_hidden_until_an_undo() -> Result<()> {
     let request = "Forget that I am allergic to latex.";
-    for project in ["p/users/ada", "p"] {
+    for (project, is_service) in [("p/users/ada", true), ("p/users/ada", false), ("p", true), ("p", false)] {
         let Office { cara, operator, .. } = &Office::start().await?;
-        let shop = &operator.issue("shop", json!({"service": true})).await?;
+        let shop = &operator.issue("shop", json!({"service": is_service})).await?;
         let allergy = note(shop, project, "I am allergic to latex.").await?;
         forget_as_asked(shop, &allergy, request).await?;
         for (session, said) in [("one", "Which gloves are in stock?"), ("two", request)] {
