@@ -30,7 +30,7 @@ use crate::limits::{RateLimits, share_rates};
 use crate::mcp::server;
 use crate::options::{GatewayOptions, Secret};
 use crate::read_point::ReadPoints;
-use crate::route::{Cluster, MetaRpc as _};
+use crate::route::Cluster;
 use crate::secret_marks::secret_marks;
 use crate::state::App;
 use crate::transfer::Transfer;
@@ -233,7 +233,7 @@ impl Gateway {
         };
         async move {
             loop {
-                match cluster.meta(|client, left| request.clone().send(client, left)).await {
+                match cluster.meta(request.clone()).await {
                     Ok(reply) if reply.applied => return,
                     other => {
                         tracing::warn!(error = ?other.err(), "the [transcripts] section is not installed yet; retrying")

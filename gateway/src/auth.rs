@@ -34,7 +34,7 @@ use crate::fault::Fault;
 use crate::keys::{ApiKeyText, hash_matches};
 use crate::options::Secret;
 use crate::people::People;
-use crate::route::{Cluster, timed};
+use crate::route::Cluster;
 use identity::Identity;
 use key_cache::CachedKey;
 use oidc::{Oidc, OidcError};
@@ -286,11 +286,7 @@ impl Auth {
     }
 
     async fn placement(&self) -> Result<wire::Placement, Fault> {
-        self.cluster
-            .meta(
-                |mut client, left| async move { client.get_placement(timed(wire::GetPlacementRequest {}, left)).await },
-            )
-            .await
+        self.cluster.meta(wire::GetPlacementRequest {}).await
     }
 
     /// While old data waits to be raised, only an operator gets in, who may have to remove a dead node first.
@@ -308,15 +304,10 @@ impl Auth {
         if self.tenants.contains_key(tenant.as_str()) {
             return Ok(true);
         }
-        let reply = self
-            .cluster
-            .meta(|mut client, left| {
-                let request = wire::FindTenantRequest {
-                    tenant_id: tenant.as_str().to_owned(),
-                };
-                async move { client.find_tenant(timed(request, left)).await }
-            })
-            .await?;
+        let request = wire::FindTenantRequest {
+            tenant_id: tenant.as_str().to_owned(),
+        };
+        let reply = self.cluster.meta(request).await?;
         if reply.tenant.is_some() {
             self.tenants.insert(tenant.as_str().to_owned(), ());
         }

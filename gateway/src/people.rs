@@ -17,7 +17,7 @@ use waggle_proto::log::encode_people;
 use waggle_proto::wire::{PeopleReply, PeopleRequest, PersonInfo};
 
 use crate::fault::Fault;
-use crate::route::{Cluster, MetaRpc as _};
+use crate::route::Cluster;
 
 /// How long an owner is used without asking again. While the meta shard does not respond, the last known one stays. A sign-in
 /// caches it for two more seconds, and its groups count for five.
@@ -64,7 +64,7 @@ impl People {
 
     pub(crate) async fn send(&self, request: PeopleRequest) -> Result<PeopleReply, Fault> {
         self.cluster
-            .meta(|client, left| request.clone().send(client, left))
+            .meta(request)
             .await
     }
 

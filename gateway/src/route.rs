@@ -86,14 +86,20 @@ async fn store_response<R>(
     rpc: impl Future<Output = Result<Response<R>, Status>>,
     response_slot: &Mutex<Option<R>>,
 ) -> Result<Option<u64>, Status> {
+    let response = traced(rpc).await?;
+    let applied_index = rests_on::of(response.metadata());
+    *response_slot.lock() = Some(response.into_inner());
+    Ok(applied_index)
+}
+
+/// Awaits `rpc`, and adds the node's timings to the call's trace.
+async fn traced<R>(rpc: impl Future<Output = Result<Response<R>, Status>>) -> Result<Response<R>, Status> {
     let sent = std::time::Instant::now();
     let response = rpc
         .await
         .inspect_err(|status| trace::answered(sent, status.metadata()))?;
     trace::answered(sent, response.metadata());
-    let applied_index = rests_on::of(response.metadata());
-    *response_slot.lock() = Some(response.into_inner());
-    Ok(applied_index)
+    Ok(response)
 }
 
 /// The parameters that all attempts of one call share.
@@ -210,8 +216,7 @@ impl Cluster {
         response_slot.into_inner().ok_or_else(Fault::internal)
     }
 
-    /// The retry loop of [`Self::call_shard`]. It is not generic, so it is compiled once and not for each of about a hundred
-    /// response types.
+    /// The retry loop of [`Self::call_shard`]. It is not generic, so it is compiled once for unary calls and streams.
     async fn send_with_retries<'a>(
         &self,
         caller: &Caller,
@@ -446,13 +451,7 @@ impl Cluster {
             return Ok(known);
         }
         let started = Instant::now();
-        let received = self
-            .meta_until(deadline, |mut client, remaining| async move {
-                client
-                    .get_placement(timed(wire::GetPlacementRequest {}, remaining))
-                    .await
-            })
-            .await?;
+        let received = self.meta_until(deadline, wire::GetPlacementRequest {}).await?;
         *last_started = Some(started);
         Ok(self.update_placement(received))
     }

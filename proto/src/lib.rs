@@ -6,6 +6,7 @@ pub mod log;
 pub mod masked;
 pub mod metered;
 pub mod rests_on;
+pub mod rpc;
 pub mod seeds;
 pub mod timings;
 pub mod wire;

@@ -9,7 +9,7 @@ use waggle_proto::wire::{AuditRequest, CallContext};
 
 use crate::auth::Caller;
 use crate::fault::Fault;
-use crate::route::{Call, Cluster, timed};
+use crate::route::{Call, Cluster};
 
 pub(crate) struct ChainClient<'a> {
     pub(crate) cluster: &'a Cluster,
@@ -67,12 +67,7 @@ impl ChainClient<'_> {
                     ..CallContext::default()
                 });
                 let time = self.deadline.saturating_duration_since(Instant::now());
-                self.cluster
-                    .meta_within(time, |mut client, left| {
-                        let request = timed(request.clone(), left);
-                        async move { client.audit(request).await }
-                    })
-                    .await?
+                self.cluster.meta_within(time, request).await?
             }
         };
         let Ok(Row::Audit(AuditRow::Head(head))) = decode_row(RowKind::Audit, &reply.head) else {

@@ -9,7 +9,6 @@ use waggle_proto::wire::sign_ins_reply::Record;
 use waggle_proto::wire::{SignInsReply, SignInsRequest};
 
 use crate::fault::Fault;
-use crate::route::MetaRpc as _;
 use crate::state::App;
 
 pub(crate) trait Kind: Serialize + DeserializeOwned {
@@ -34,7 +33,7 @@ pub(crate) struct Audited<'a> {
 }
 
 async fn send(app: &App, request: SignInsRequest) -> Result<SignInsReply, Fault> {
-    Box::pin(app.cluster.meta(|client, left| request.clone().send(client, left))).await
+    Box::pin(app.cluster.meta(request)).await
 }
 
 impl<T: Kind> Stored<T> {

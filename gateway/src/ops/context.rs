@@ -150,7 +150,7 @@ impl Context<'_> {
     pub(super) async fn send_meta<R: MetaRpc>(&self, request: R) -> Result<R::Response, Fault> {
         self.app
             .cluster
-            .meta(|client, left| request.clone().send(client, left))
+            .meta(request)
             .await
     }
 
@@ -160,12 +160,8 @@ impl Context<'_> {
         timeout: Duration,
         request: R,
     ) -> Result<R::Response, Fault> {
-        self.app
-            .cluster
-            .meta_within(timeout.min(self.app.limits.call_time_max()), |client, left| {
-                request.clone().send(client, left)
-            })
-            .await
+        let timeout = timeout.min(self.app.limits.call_time_max());
+        self.app.cluster.meta_within(timeout, request).await
     }
 
     pub(super) fn tenant(&self) -> &str {

@@ -8,9 +8,10 @@ use futures::stream::{self, Stream};
 use tokio::fs::File;
 use tokio::io::AsyncReadExt as _;
 use tokio::time::Instant;
-use tonic::{Code, Status, Streaming};
+use tonic::{Code, Status};
 use waggle_config::limits::TRANSFER_TIME_MAX;
 use waggle_domain::cluster::meta::NodeId;
+use waggle_proto::rpc::Streaming;
 use waggle_proto::wire::transfer_service_client::TransferServiceClient;
 use waggle_proto::wire::{FilePiece, ReadFileRequest};
 

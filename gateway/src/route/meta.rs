@@ -1,21 +1,18 @@
 //! Calls of the meta shard: keys, tenants, the cluster itself.
 
-use std::future::Future;
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use bytes::Bytes;
 use tokio::time::Instant;
-use tonic::{Response, Status};
 use waggle_config::limits::RPC_BYTES_MAX;
 use waggle_domain::cluster::meta::ShardId;
-use waggle_proto::wire;
+use waggle_proto::{rpc, wire};
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 
 use super::choose::gather_responses;
 use super::retry_policy::{RetryDecision, backoff};
-use super::{
-    ATTEMPTS_MAX, Attempt, Cluster, HINTS_MAX, META_DEADLINE, NodeChannel, REPLICA_TIMEOUT, store_response, timed,
-};
+use super::rpc::decode;
+use super::{ATTEMPTS_MAX, Cluster, HINTS_MAX, META_DEADLINE, MetaRpc, REPLICA_TIMEOUT, timed, traced};
 use crate::fault::Fault;
 
 /// How long one node may take to answer for the meta shard before another one is asked.
@@ -23,59 +20,30 @@ const META_ATTEMPT_MAX: Duration = Duration::from_millis(1_000);
 
 impl Cluster {
     /// Calls the meta shard for something that takes longer than a look-up: the first node that answers may use all of `time`.
-    pub(crate) async fn meta_within<R, F>(
-        &self,
-        time: Duration,
-        send: impl Fn(MetaServiceClient<NodeChannel>, Duration) -> F + Sync,
-    ) -> Result<R, Fault>
-    where
-        R: Send,
-        F: Future<Output = Result<Response<R>, Status>> + Send,
-    {
-        let answer = Mutex::new(None);
-        self.at_meta(Instant::now() + time, time, &|client, left| {
-            Box::pin(store_response(send(client, left), &answer))
-        })
-        .await?;
-        answer.into_inner().ok_or_else(Fault::internal)
+    pub(crate) async fn meta_within<R: MetaRpc>(&self, time: Duration, request: R) -> Result<R::Response, Fault> {
+        let deadline = Instant::now() + time;
+        let request = rpc::encode(&request);
+        decode(&self.at_meta(deadline, time, R::METHOD.path, request).await?)
     }
 
     /// Calls the meta shard, through whichever node answers.
-    pub(crate) async fn meta<R, F>(
-        &self,
-        send: impl Fn(MetaServiceClient<NodeChannel>, Duration) -> F + Sync,
-    ) -> Result<R, Fault>
-    where
-        R: Send,
-        F: Future<Output = Result<Response<R>, Status>> + Send,
-    {
-        self.meta_until(Instant::now() + META_DEADLINE, send).await
+    pub(crate) async fn meta<R: MetaRpc>(&self, request: R) -> Result<R::Response, Fault> {
+        self.meta_until(Instant::now() + META_DEADLINE, request).await
     }
 
-    pub(super) async fn meta_until<R, F>(
-        &self,
-        deadline: Instant,
-        send: impl Fn(MetaServiceClient<NodeChannel>, Duration) -> F + Sync,
-    ) -> Result<R, Fault>
-    where
-        R: Send,
-        F: Future<Output = Result<Response<R>, Status>> + Send,
-    {
-        let answer = Mutex::new(None);
-        self.at_meta(deadline, META_ATTEMPT_MAX, &|client, left| {
-            Box::pin(store_response(send(client, left), &answer))
-        })
-        .await?;
-        answer.into_inner().ok_or_else(Fault::internal)
+    pub(super) async fn meta_until<R: MetaRpc>(&self, deadline: Instant, request: R) -> Result<R::Response, Fault> {
+        let request = rpc::encode(&request);
+        decode(&self.at_meta(deadline, META_ATTEMPT_MAX, R::METHOD.path, request).await?)
     }
 
-    /// The attempts of [`Self::meta_until`], compiled once as well. `patience` is what one node may take.
-    async fn at_meta<'a>(
+    /// The attempts of a call, for an encoded request. `patience` is what one node may take.
+    async fn at_meta(
         &self,
         deadline: Instant,
         patience: Duration,
-        send: &'a (dyn Fn(MetaServiceClient<NodeChannel>, Duration) -> Attempt<'a> + Sync),
-    ) -> Result<(), Fault> {
+        path: &'static str,
+        request: Bytes,
+    ) -> Result<Bytes, Fault> {
         self.find_cluster(deadline).await;
         for attempt in 0..ATTEMPTS_MAX {
             let left = deadline.saturating_duration_since(Instant::now());
@@ -83,13 +51,13 @@ impl Cluster {
                 break;
             };
             let through = self.relays.relay_for(node);
-            let client = MetaServiceClient::new(channel).max_decoding_message_size(RPC_BYTES_MAX);
-            let patience = left.min(patience);
-            let next = match tokio::time::timeout(patience, send(client, left)).await {
-                Ok(Ok(_)) => {
+            let mut client = rpc::Client::new(channel).max_decoding_message_size(RPC_BYTES_MAX);
+            let sent = traced(client.call(path, timed(rpc::single(request.clone()), left)));
+            let next = match tokio::time::timeout(left.min(patience), sent).await {
+                Ok(Ok(response)) => {
                     self.relays.record_response(node);
                     self.remember_leader(ShardId::META.0, node);
-                    return Ok(());
+                    return Ok(response.into_inner());
                 }
                 Ok(Err(status)) => self.record_and_classify((node, through), &status),
                 Err(_) => {
@@ -125,11 +93,7 @@ impl Cluster {
     }
 
     pub(crate) async fn find_key(&self, kid: &str) -> Result<wire::FindKeyReply, Fault> {
-        self.meta(|mut client, left| {
-            let request = timed(key_question(kid, false), left);
-            async move { client.find_key(request).await }
-        })
-        .await
+        self.meta(key_question(kid, false)).await
     }
 
     /// What the replicas of the meta shard that can be reached know of a key while nobody leads them. None: no replica has it, or

@@ -3,58 +3,42 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use futures::TryFutureExt as _;
-use futures::future::BoxFuture;
+use bytes::Bytes;
+use prost::Message;
 use tonic::{Response, Status};
 use waggle_config::limits::RPC_BYTES_MAX;
 use waggle_proto::masked;
-use waggle_proto::wire::approval_service_client::ApprovalServiceClient;
-use waggle_proto::wire::audit_service_client::AuditServiceClient;
-use waggle_proto::wire::document_service_client::DocumentServiceClient;
-use waggle_proto::wire::erasure_service_client::ErasureServiceClient;
-use waggle_proto::wire::handle_service_client::HandleServiceClient;
-use waggle_proto::wire::history_service_client::HistoryServiceClient;
-use waggle_proto::wire::hook_service_client::HookServiceClient;
-use waggle_proto::wire::insight_service_client::InsightServiceClient;
-use waggle_proto::wire::memory_service_client::MemoryServiceClient;
-use waggle_proto::wire::meta_service_client::MetaServiceClient;
-use waggle_proto::wire::quota_service_client::QuotaServiceClient;
-use waggle_proto::wire::transcript_service_client::TranscriptServiceClient;
+use waggle_proto::rpc::{self, Method};
 use waggle_proto::wire::transfer_service_client::TransferServiceClient;
-use waggle_proto::wire::usage_service_client::UsageServiceClient;
 use waggle_proto::wire::{self, CallContext};
 
 use super::{Call, Cluster, NodeChannel, timed};
 use crate::auth::Caller;
 use crate::fault::Fault;
 
-type Attempt<R> = BoxFuture<'static, Result<Response<R>, Status>>;
-
 /// A request to the shard that owns the caller's tenant.
-pub(crate) trait TenantRpc: Clone + Send + Sync {
-    type Response: Send;
+pub(crate) trait TenantRpc: Message + Clone {
+    type Response: Message + Default;
+    const METHOD: Method<Self, Self::Response>;
 
-    fn send(self, channel: NodeChannel, context: CallContext, timeout: Duration) -> Attempt<Self::Response>;
+    fn encode_with(self, context: CallContext) -> Bytes;
 }
 
 /// A request to the meta service.
-pub(crate) trait MetaRpc: Clone + Send + Sync {
-    type Response: Send;
-
-    fn send(self, client: MetaServiceClient<NodeChannel>, timeout: Duration) -> Attempt<Self::Response>;
+pub(crate) trait MetaRpc: Message + Sized {
+    type Response: Message + Default;
+    const METHOD: Method<Self, Self::Response>;
 }
 
 macro_rules! tenant_rpcs {
     ($($client:ident { $($method:ident($request:ident) -> $response:ident;)* })*) => {$($(
         impl TenantRpc for wire::$request {
             type Response = wire::$response;
+            const METHOD: Method<Self, Self::Response> = wire::$client::$method;
 
-            fn send(mut self, channel: NodeChannel, context: CallContext, timeout: Duration) -> Attempt<Self::Response> {
+            fn encode_with(mut self, context: CallContext) -> Bytes {
                 self.context = Some(context);
-                let mut client = $client::new(channel)
-                    .max_decoding_message_size(RPC_BYTES_MAX)
-                    .max_encoding_message_size(RPC_BYTES_MAX);
-                Box::pin(async move { client.$method(timed(self, timeout)).await })
+                rpc::encode(&self)
             }
         }
     )*)*};
@@ -64,113 +48,120 @@ macro_rules! meta_rpcs {
     ($($method:ident($($request:ident)::+) -> $($response:ident)::+;)*) => {$(
         impl MetaRpc for wire::$($request)::+ {
             type Response = wire::$($response)::+;
-
-            fn send(self, mut client: MetaServiceClient<NodeChannel>, timeout: Duration) -> Attempt<Self::Response> {
-                Box::pin(async move { client.$method(timed(self, timeout)).await })
-            }
+            const METHOD: Method<Self, Self::Response> = wire::meta_service_client::$method;
         }
     )*};
 }
 
 tenant_rpcs! {
-    MemoryServiceClient {
-        delete_memory(DeleteMemoryRequest) -> DeleteMemoryReply;
-        list_scopes(ListScopesRequest) -> ListScopesReply;
-        note_use(NoteUseRequest) -> NoteUseReply;
-        observe(ObserveRequest) -> ObserveReply;
-        prime(PrimeRequest) -> PrimeReply;
-        query(QueryRequest) -> QueryReply;
-        related(RelatedRequest) -> RelatedReply;
-        resolve_conflict(ResolveConflictRequest) -> ResolveConflictReply;
-        stats(StatsRequest) -> StatsReply;
-        store_link(StoreLinkRequest) -> StoreLinkReply;
-        store_memory(StoreMemoryRequest) -> StoreMemoryReply;
-        update_link(UpdateLinkRequest) -> UpdateLinkReply;
-        update_memory(UpdateMemoryRequest) -> UpdateMemoryReply;
+    memory_service_client {
+        DELETE_MEMORY(DeleteMemoryRequest) -> DeleteMemoryReply;
+        LIST_SCOPES(ListScopesRequest) -> ListScopesReply;
+        NOTE_USE(NoteUseRequest) -> NoteUseReply;
+        OBSERVE(ObserveRequest) -> ObserveReply;
+        PRIME(PrimeRequest) -> PrimeReply;
+        QUERY(QueryRequest) -> QueryReply;
+        RELATED(RelatedRequest) -> RelatedReply;
+        RESOLVE_CONFLICT(ResolveConflictRequest) -> ResolveConflictReply;
+        STATS(StatsRequest) -> StatsReply;
+        STORE_LINK(StoreLinkRequest) -> StoreLinkReply;
+        STORE_MEMORY(StoreMemoryRequest) -> StoreMemoryReply;
+        UPDATE_LINK(UpdateLinkRequest) -> UpdateLinkReply;
+        UPDATE_MEMORY(UpdateMemoryRequest) -> UpdateMemoryReply;
     }
-    AuditServiceClient {
-        audit(AuditRequest) -> AuditReply;
+    audit_service_client {
+        AUDIT(AuditRequest) -> AuditReply;
     }
-    UsageServiceClient {
-        end_users(EndUsersRequest) -> EndUsersReply;
-        usage(UsageRequest) -> UsageReply;
+    usage_service_client {
+        END_USERS(EndUsersRequest) -> EndUsersReply;
+        USAGE(UsageRequest) -> UsageReply;
     }
-    ErasureServiceClient {
-        erase(EraseRequest) -> EraseReply;
-        erasure_status(ErasureStatusRequest) -> ErasureStatusReply;
-        erased_texts(ErasedTextsRequest) -> ErasedTextsReply;
-        retention(RetentionRequest) -> RetentionReply;
-        restore_tenant(RestoreTenantRequest) -> RestoreTenantReply;
-        trash(TrashRequest) -> TrashReply;
+    erasure_service_client {
+        ERASE(EraseRequest) -> EraseReply;
+        ERASURE_STATUS(ErasureStatusRequest) -> ErasureStatusReply;
+        ERASED_TEXTS(ErasedTextsRequest) -> ErasedTextsReply;
+        RETENTION(RetentionRequest) -> RetentionReply;
+        RESTORE_TENANT(RestoreTenantRequest) -> RestoreTenantReply;
+        TRASH(TrashRequest) -> TrashReply;
     }
-    HistoryServiceClient {
-        canonicalize(CanonicalizeRequest) -> CanonicalizeReply;
-        clear(ClearRequest) -> ClearReply;
-        diff(DiffRequest) -> DiffReply;
-        history(HistoryRequest) -> HistoryReply;
-        list_conflicts(ListConflictsRequest) -> ListConflictsReply;
-        split_alias(SplitAliasRequest) -> SplitAliasReply;
-        timeline(TimelineRequest) -> TimelineReply;
+    history_service_client {
+        CANONICALIZE(CanonicalizeRequest) -> CanonicalizeReply;
+        CLEAR(ClearRequest) -> ClearReply;
+        DIFF(DiffRequest) -> DiffReply;
+        HISTORY(HistoryRequest) -> HistoryReply;
+        LIST_CONFLICTS(ListConflictsRequest) -> ListConflictsReply;
+        SPLIT_ALIAS(SplitAliasRequest) -> SplitAliasReply;
+        TIMELINE(TimelineRequest) -> TimelineReply;
     }
-    DocumentServiceClient {
-        import_pages(ImportPagesRequest) -> ImportPagesReply;
-        list_sources(ListSourcesRequest) -> ListSourcesReply;
-        remove_pages(RemovePagesRequest) -> RemovePagesReply;
+    document_service_client {
+        IMPORT_PAGES(ImportPagesRequest) -> ImportPagesReply;
+        LIST_SOURCES(ListSourcesRequest) -> ListSourcesReply;
+        REMOVE_PAGES(RemovePagesRequest) -> RemovePagesReply;
     }
-    HandleServiceClient {
-        resolve_handles(ResolveHandlesRequest) -> ResolveHandlesReply;
+    handle_service_client {
+        RESOLVE_HANDLES(ResolveHandlesRequest) -> ResolveHandlesReply;
     }
-    HookServiceClient {
-        prepare_write(PrepareWriteRequest) -> PrepareWriteReply;
+    hook_service_client {
+        PREPARE_WRITE(PrepareWriteRequest) -> PrepareWriteReply;
     }
-    InsightServiceClient {
-        decompose(DecomposeRequest) -> DecomposeReply;
-        duplicates(DuplicatesRequest) -> DuplicatesReply;
-        replay(ReplayRequest) -> ReplayReply;
-        topics(TopicsRequest) -> TopicsReply;
+    insight_service_client {
+        DECOMPOSE(DecomposeRequest) -> DecomposeReply;
+        DUPLICATES(DuplicatesRequest) -> DuplicatesReply;
+        REPLAY(ReplayRequest) -> ReplayReply;
+        TOPICS(TopicsRequest) -> TopicsReply;
     }
-    ApprovalServiceClient {
-        approvals(ApprovalsRequest) -> ApprovalsReply;
-        decide_approval(DecideApprovalRequest) -> ApprovalsReply;
+    approval_service_client {
+        APPROVALS(ApprovalsRequest) -> ApprovalsReply;
+        DECIDE_APPROVAL(DecideApprovalRequest) -> ApprovalsReply;
     }
-    QuotaServiceClient {
-        quotas(QuotasRequest) -> QuotasReply;
-        share_rates(ShareRatesRequest) -> ShareRatesReply;
+    quota_service_client {
+        QUOTAS(QuotasRequest) -> QuotasReply;
+        SHARE_RATES(ShareRatesRequest) -> ShareRatesReply;
     }
-    TranscriptServiceClient {
-        curation(CurationRequest) -> CurationReply;
-        handoff(HandoffRequest) -> HandoffReply;
-        manage_transcripts(TranscriptsRequest) -> TranscriptsReply;
+    transcript_service_client {
+        CURATION(CurationRequest) -> CurationReply;
+        HANDOFF(HandoffRequest) -> HandoffReply;
+        MANAGE_TRANSCRIPTS(TranscriptsRequest) -> TranscriptsReply;
     }
-    TransferServiceClient {
-        delete_link(DeleteLinkRequest) -> DeleteLinkReply;
-        get(GetRequest) -> GetReply;
-        list(ListRequest) -> ListReply;
+    transfer_service_client {
+        DELETE_LINK(DeleteLinkRequest) -> DeleteLinkReply;
+        GET(GetRequest) -> GetReply;
+        LIST(ListRequest) -> ListReply;
     }
 }
 
 meta_rpcs! {
-    abort_move(AbortMoveRequest) -> MoveInfo;
-    administer_policy(PolicyRequest) -> PolicyReply;
-    administer_sites(site::Request) -> site::Response;
-    create_join_token(CreateJoinTokenRequest) -> CreateJoinTokenReply;
-    create_key(CreateKeyRequest) -> KeyInfo;
-    create_tenant(CreateTenantRequest) -> TenantInfo;
-    finalize_upgrade(FinalizeUpgradeRequest) -> FinalizeUpgradeReply;
-    find_key(FindKeyRequest) -> FindKeyReply;
-    find_tenant(FindTenantRequest) -> FindTenantReply;
-    get_placement(GetPlacementRequest) -> Placement;
-    list_keys(ListKeysRequest) -> ListKeysReply;
-    list_moves(ListMovesRequest) -> ListMovesReply;
-    list_tenants(ListTenantsRequest) -> ListTenantsReply;
-    people(PeopleRequest) -> PeopleReply;
-    plan_cluster(PlanClusterRequest) -> PlanClusterReply;
-    revoke_key(RevokeKeyRequest) -> KeyInfo;
-    rotate_key(RotateKeyRequest) -> RotateKeyReply;
-    set_node_state(SetNodeStateRequest) -> Placement;
-    sign_ins(SignInsRequest) -> SignInsReply;
-    start_move(StartMoveRequest) -> MoveInfo;
-    transfer_leader(TransferLeaderRequest) -> TransferLeaderReply;
+    ABORT_MOVE(AbortMoveRequest) -> MoveInfo;
+    ADMINISTER_POLICY(PolicyRequest) -> PolicyReply;
+    ADMINISTER_SITES(site::Request) -> site::Response;
+    AUDIT(AuditRequest) -> AuditReply;
+    CREATE_JOIN_TOKEN(CreateJoinTokenRequest) -> CreateJoinTokenReply;
+    CREATE_KEY(CreateKeyRequest) -> KeyInfo;
+    CREATE_TENANT(CreateTenantRequest) -> TenantInfo;
+    FINALIZE_UPGRADE(FinalizeUpgradeRequest) -> FinalizeUpgradeReply;
+    FIND_KEY(FindKeyRequest) -> FindKeyReply;
+    FIND_TENANT(FindTenantRequest) -> FindTenantReply;
+    GET_PLACEMENT(GetPlacementRequest) -> Placement;
+    LIST_KEYS(ListKeysRequest) -> ListKeysReply;
+    LIST_MOVES(ListMovesRequest) -> ListMovesReply;
+    LIST_TENANTS(ListTenantsRequest) -> ListTenantsReply;
+    PEOPLE(PeopleRequest) -> PeopleReply;
+    PLAN_CLUSTER(PlanClusterRequest) -> PlanClusterReply;
+    REVOKE_KEY(RevokeKeyRequest) -> KeyInfo;
+    ROTATE_KEY(RotateKeyRequest) -> RotateKeyReply;
+    SET_NODE_STATE(SetNodeStateRequest) -> Placement;
+    SIGN_INS(SignInsRequest) -> SignInsReply;
+    START_MOVE(StartMoveRequest) -> MoveInfo;
+}
+
+/// Decodes a node's response.
+pub(super) fn decode<M: Message + Default>(response: &[u8]) -> Result<M, Fault> {
+    rpc::decode(response).map_err(malformed)
+}
+
+fn malformed(status: Status) -> Fault {
+    tracing::error!(error = status.message(), "a node's response is malformed");
+    Fault::internal()
 }
 
 impl Cluster {
@@ -181,7 +172,8 @@ impl Cluster {
         call: &Call,
         request: R,
     ) -> Result<R::Response, Fault> {
-        self.call_with(caller, call, |_, _| request.clone()).await
+        let encode = |context, _| request.clone().encode_with(context);
+        decode(&self.call_encoded(caller, call, R::METHOD.path, &encode).await?)
     }
 
     /// As [`Self::call`], for a request that depends on the attempt's shard or remaining time.
@@ -191,12 +183,27 @@ impl Cluster {
         call: &Call,
         request: impl Fn(&CallContext, Duration) -> R + Sync,
     ) -> Result<R::Response, Fault> {
-        let send = |channel, context: CallContext, left| {
-            let sent = request(&context, left).send(channel, context, left);
-            sent.inspect_ok(|response| {
-                call.is_masked
-                    .fetch_or(masked::is_in(response.metadata()), Ordering::Relaxed);
-            })
+        let encode = |context, left| request(&context, left).encode_with(context);
+        decode(&self.call_encoded(caller, call, R::METHOD.path, &encode).await?)
+    }
+
+    /// `encode` gives the request of each attempt.
+    async fn call_encoded(
+        &self,
+        caller: &Caller,
+        call: &Call,
+        path: &'static str,
+        encode: &(dyn Fn(CallContext, Duration) -> Bytes + Sync),
+    ) -> Result<Bytes, Fault> {
+        let send = |channel, context, left| async move {
+            let request = timed(rpc::single(encode(context, left)), left);
+            let mut client = rpc::Client::new(channel)
+                .max_decoding_message_size(RPC_BYTES_MAX)
+                .max_encoding_message_size(RPC_BYTES_MAX);
+            let response = client.call(path, request).await?;
+            let is_masked = masked::is_in(response.metadata());
+            call.is_masked.fetch_or(is_masked, Ordering::Relaxed);
+            Ok(response)
         };
         self.call_shard(caller, call, send).await
     }

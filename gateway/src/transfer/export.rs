@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::runtime::Handle;
 use tokio::time::Instant;
-use tonic::{Request, Streaming};
+use tonic::Request;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::KeyScopes;
@@ -14,6 +14,7 @@ use waggle_domain::governance::erasure::text::ErasedText;
 use waggle_domain::graph::record::{MemoryRecord, Record};
 use waggle_formats::error::WriteError;
 use waggle_formats::{abhi, backup, graphml};
+use waggle_proto::rpc::Streaming;
 use waggle_proto::log::{decode_erased_texts, decode_record};
 use waggle_proto::wire::{ExportHead, ExportPage, ExportRequest, ExportSelection};
 

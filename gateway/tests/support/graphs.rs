@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Request, Response, Status};
 use waggle_domain::apply::apply;
 use waggle_domain::base::id::{Principal, TenantId};
 use waggle_domain::base::time::{Millis, Stamp};
@@ -16,6 +16,7 @@ use waggle_domain::state::import::{Counted, ImportRecords, ImportStrategy};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::model::Model;
 use waggle_domain::state::tables::typed::TenantRows;
+use waggle_proto::rpc::Streaming;
 use waggle_proto::log::{decode_record, encode_record};
 use waggle_proto::wire::import_head::Strategy;
 use waggle_proto::wire::transfer_service_server::TransferService;

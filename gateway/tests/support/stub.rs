@@ -13,15 +13,13 @@ use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::{Channel, Endpoint, Server};
 use tonic::{Code, Request, Response, Status};
+use waggle_config::limits::RPC_BYTES_MAX;
 use waggle_domain::cluster::meta::KeyScopes;
 use waggle_gateway::keys::ApiKeyText;
+use waggle_proto::rpc;
 use waggle_proto::wire::error_detail::Family;
-use waggle_proto::wire::history_service_server::HistoryServiceServer;
-use waggle_proto::wire::insight_service_server::InsightServiceServer;
-use waggle_proto::wire::memory_service_server::{MemoryService, MemoryServiceServer};
-use waggle_proto::wire::meta_service_server::MetaServiceServer;
-use waggle_proto::wire::transcript_service_server::{TranscriptService, TranscriptServiceServer};
-use waggle_proto::wire::transfer_service_server::TransferServiceServer;
+use waggle_proto::wire::memory_service_server::MemoryService;
+use waggle_proto::wire::transcript_service_server::TranscriptService;
 use waggle_proto::wire::{CurationReply, CurationRequest, *};
 
 pub const T0: i64 = 1_780_000_000_000;
@@ -147,16 +145,15 @@ pub fn link(number: u64, source: u64, target: u64, relationship: u32) -> Link {
 pub async fn serve(stub: Arc<Stub>) -> Channel {
     let (send, receive) = tokio::sync::mpsc::channel(16);
     let incoming = ReceiverStream::new(receive).map(Ok::<_, std::io::Error>);
-    let services = Server::builder()
-        .add_service(MemoryServiceServer::new(Shared(Arc::clone(&stub))))
-        .add_service(InsightServiceServer::new(Shared(Arc::clone(&stub))))
-        .add_service(TransferServiceServer::new(Shared(Arc::clone(&stub))))
-        .add_service(
-            TranscriptServiceServer::new(Shared(Arc::clone(&stub)))
-                .max_decoding_message_size(waggle_config::limits::RPC_BYTES_MAX),
-        )
-        .add_service(HistoryServiceServer::new(Shared(Arc::clone(&stub))))
-        .add_service(MetaServiceServer::new(Shared(stub)));
+    let shared = || Shared(Arc::clone(&stub));
+    let services = Server::builder().add_routes(rpc::routes(vec![
+        memory_service_server::service(shared(), RPC_BYTES_MAX),
+        insight_service_server::service(shared(), RPC_BYTES_MAX),
+        transfer_service_server::service(shared(), RPC_BYTES_MAX),
+        transcript_service_server::service(shared(), RPC_BYTES_MAX),
+        history_service_server::service(shared(), RPC_BYTES_MAX),
+        meta_service_server::service(shared(), RPC_BYTES_MAX),
+    ]));
     tokio::spawn(services.serve_with_incoming(incoming));
     let connector = tower::service_fn(move |_: http::Uri| {
         let send = send.clone();

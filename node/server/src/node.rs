@@ -16,25 +16,8 @@ use waggle_config::runtime::clock::Clock;
 use waggle_config::runtime::tasks::{Reason, Tasks};
 use waggle_domain::base::format::FormatRange;
 use waggle_domain::cluster::meta::{NodeId, NodeState, Placement};
-use waggle_proto::wire::approval_service_server::ApprovalServiceServer;
-use waggle_proto::wire::archive_service_server::ArchiveServiceServer;
-use waggle_proto::wire::audit_service_server::AuditServiceServer;
-use waggle_proto::wire::backup_service_server::BackupServiceServer;
-use waggle_proto::wire::backup_status_service_server::BackupStatusServiceServer;
-use waggle_proto::wire::cluster_service_server::ClusterServiceServer;
-use waggle_proto::wire::document_service_server::DocumentServiceServer;
-use waggle_proto::wire::erasure_service_server::ErasureServiceServer;
-use waggle_proto::wire::handle_service_server::HandleServiceServer;
-use waggle_proto::wire::health_service_server::HealthServiceServer;
-use waggle_proto::wire::history_service_server::HistoryServiceServer;
-use waggle_proto::wire::hook_service_server::HookServiceServer;
-use waggle_proto::wire::insight_service_server::InsightServiceServer;
-use waggle_proto::wire::memory_service_server::MemoryServiceServer;
-use waggle_proto::wire::meta_service_server::MetaServiceServer;
-use waggle_proto::wire::quota_service_server::QuotaServiceServer;
-use waggle_proto::wire::transcript_service_server::TranscriptServiceServer;
-use waggle_proto::wire::transfer_service_server::TransferServiceServer;
-use waggle_proto::wire::usage_service_server::UsageServiceServer;
+use waggle_proto::rpc;
+use waggle_proto::wire::{approval_service_server, archive_service_server, audit_service_server, backup_service_server, backup_status_service_server, cluster_service_server, document_service_server, erasure_service_server, handle_service_server, health_service_server, history_service_server, hook_service_server, insight_service_server, memory_service_server, meta_service_server, quota_service_server, transcript_service_server, transfer_service_server, usage_service_server};
 use waggle_shard::Settings;
 use waggle_store::{Identity, StoreOptions};
 
@@ -146,15 +129,6 @@ pub struct Node {
 
 /// Lets a call of another node in, or refuses it.
 pub type Admit = Arc<dyn Fn(Request<()>) -> Result<Request<()>, Status> + Send + Sync>;
-
-/// A service with our message limits.
-macro_rules! limited {
-    ($server:ident, $calls:expr, $bytes_max:expr) => {
-        $server::new($calls)
-            .max_decoding_message_size($bytes_max)
-            .max_encoding_message_size($bytes_max)
-    };
-}
 
 // Futures and services leave this crate without type parameters, boxed or as routes: their code is then made here once, and not
 // again by every program and test that uses a node.
@@ -371,32 +345,26 @@ impl Node {
             files: Arc::clone(&self.files),
         };
         let transcripts = TranscriptCalls { engine: engine() };
-        Routes::new(limited!(MemoryServiceServer, memory, MESSAGE_BYTES_MAX))
-            .add_service(limited!(BackupStatusServiceServer, backup.clone(), MESSAGE_BYTES_MAX))
-            .add_service(limited!(BackupServiceServer, backup, MESSAGE_BYTES_MAX))
-            .add_service(limited!(
-                HealthServiceServer,
-                HealthCalls { engine: engine() },
-                MESSAGE_BYTES_MAX
-            ))
-            .add_service(limited!(
-                ArchiveServiceServer,
-                ArchiveCalls { engine: engine() },
-                MESSAGE_BYTES_MAX
-            ))
-            .add_service(limited!(UsageServiceServer, usage, MESSAGE_BYTES_MAX))
-            .add_service(limited!(AuditServiceServer, audit, MESSAGE_BYTES_MAX))
-            .add_service(limited!(InsightServiceServer, insight, MESSAGE_BYTES_MAX))
-            .add_service(limited!(HandleServiceServer, handles, MESSAGE_BYTES_MAX))
-            .add_service(limited!(DocumentServiceServer, documents, MESSAGE_BYTES_MAX))
-            .add_service(limited!(HookServiceServer, hooks, MESSAGE_BYTES_MAX))
-            .add_service(limited!(QuotaServiceServer, quotas, MESSAGE_BYTES_MAX))
-            .add_service(limited!(ApprovalServiceServer, approvals, MESSAGE_BYTES_MAX))
-            .add_service(limited!(HistoryServiceServer, history, MESSAGE_BYTES_MAX))
-            .add_service(limited!(ErasureServiceServer, erasure, MESSAGE_BYTES_MAX))
-            .add_service(limited!(MetaServiceServer, meta, MESSAGE_BYTES_MAX))
-            .add_service(limited!(TransferServiceServer, transfer, MESSAGE_BYTES_MAX))
-            .add_service(limited!(TranscriptServiceServer, transcripts, MESSAGE_BYTES_MAX))
+        rpc::routes(vec![
+            memory_service_server::service(memory, MESSAGE_BYTES_MAX),
+            backup_status_service_server::service(backup.clone(), MESSAGE_BYTES_MAX),
+            backup_service_server::service(backup, MESSAGE_BYTES_MAX),
+            health_service_server::service(HealthCalls { engine: engine() }, MESSAGE_BYTES_MAX),
+            archive_service_server::service(ArchiveCalls { engine: engine() }, MESSAGE_BYTES_MAX),
+            usage_service_server::service(usage, MESSAGE_BYTES_MAX),
+            audit_service_server::service(audit, MESSAGE_BYTES_MAX),
+            insight_service_server::service(insight, MESSAGE_BYTES_MAX),
+            handle_service_server::service(handles, MESSAGE_BYTES_MAX),
+            document_service_server::service(documents, MESSAGE_BYTES_MAX),
+            hook_service_server::service(hooks, MESSAGE_BYTES_MAX),
+            quota_service_server::service(quotas, MESSAGE_BYTES_MAX),
+            approval_service_server::service(approvals, MESSAGE_BYTES_MAX),
+            history_service_server::service(history, MESSAGE_BYTES_MAX),
+            erasure_service_server::service(erasure, MESSAGE_BYTES_MAX),
+            meta_service_server::service(meta, MESSAGE_BYTES_MAX),
+            transfer_service_server::service(transfer, MESSAGE_BYTES_MAX),
+            transcript_service_server::service(transcripts, MESSAGE_BYTES_MAX),
+        ])
     }
 
     /// The same, and beside them the service for other nodes.
@@ -407,9 +375,11 @@ impl Node {
             engine: Arc::clone(&self.engine),
             incoming: Arc::clone(&self.incoming),
         };
-        let server = limited!(ClusterServiceServer, cluster, PEER_BYTES_MAX);
-        let admitted = InterceptedService::new(server, move |request| admit(request));
-        self.services().add_service(admitted)
+        let service = cluster_service_server::service(cluster, PEER_BYTES_MAX);
+        let route = service.route();
+        let admitted = InterceptedService::new(service, move |request| admit(request));
+        let router = self.services().into_axum_router();
+        router.route_service(&route, admitted).into()
     }
 
     /// How it stands.

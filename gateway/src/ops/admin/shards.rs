@@ -6,7 +6,7 @@ use std::time::Duration;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 
 use crate::ops::prelude::*;
-use crate::route::MetaRpc;
+use crate::route::timed;
 
 const DIGEST_TIMEOUT: Duration = Duration::from_secs(600);
 
@@ -102,8 +102,9 @@ impl Operation for TransferLeader {
         let reply = cx
             .app
             .cluster
-            .at_leader(self.shard, |channel, left| {
-                request.send(MetaServiceClient::new(channel), left)
+            .at_leader(self.shard, |channel, left| async move {
+                let mut client = MetaServiceClient::new(channel);
+                client.transfer_leader(timed(request, left)).await
             })
             .await?;
         Ok(LeaderTransfer {

@@ -9,10 +9,11 @@ use futures::stream::{self, BoxStream, StreamExt as _};
 use tokio::fs::{self, File};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::sync::Semaphore;
-use tonic::{Status, Streaming};
+use tonic::Status;
 use waggle_config::limits::{
     TRANSFER_TIME_MAX, UPLOAD_AGE_MAX, UPLOAD_BYTES_MAX, UPLOADS_BYTES_MAX, UPLOADS_PER_TENANT_MAX,
 };
+use waggle_proto::rpc::Streaming;
 use waggle_proto::wire::{FilePiece, ReadFileRequest};
 
 use crate::engine::Engine;

@@ -182,7 +182,7 @@ impl Peers {
 }
 
 pub(crate) fn cluster_client(channel: Channel, introduction: Introduction) -> ClusterClient {
-    ClusterServiceClient::with_interceptor(channel, introduction)
+    ClusterServiceClient::new(InterceptedService::new(channel, introduction))
         .max_decoding_message_size(PEER_BYTES_MAX)
         .max_encoding_message_size(PEER_BYTES_MAX)
 }

@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use futures::{Stream, StreamExt as _};
 use tokio::time::Instant;
-use tonic::{Code, Request, Response, Status, Streaming};
+use tonic::{Code, Request, Response, Status};
 use waggle_domain::base::id::Principal;
 use waggle_domain::cluster::meta::{KeyId, ShardId};
 use waggle_domain::state::command::{ClusterCommand, Command, JoinNode};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::typed;
+use waggle_proto::rpc::Streaming;
 use waggle_proto::wire::cluster_service_server::ClusterService;
 use waggle_proto::wire::{
     self, ExportMoveReply, ExportMoveRequest, JoinRequest, Placement, ProveMoveReply, ProveMoveRequest, PullMoveReply,

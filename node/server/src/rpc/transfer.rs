@@ -11,8 +11,9 @@ pub(super) use import::import_records;
 use std::sync::Arc;
 
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Request, Response, Status};
 use waggle_domain::cluster::meta::ShardId;
+use waggle_proto::rpc::Streaming;
 use waggle_proto::rests_on;
 use waggle_proto::wire::transfer_service_server::TransferService;
 use waggle_proto::wire::{

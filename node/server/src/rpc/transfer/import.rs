@@ -9,7 +9,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tonic::Streaming;
 use waggle_domain::apply::apply;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
@@ -19,6 +18,7 @@ use waggle_domain::state::import::{ConflictReason, ImportRecords, Imported, Reco
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::typed;
 use waggle_formats::redaction::{ErasedTexts, Texts};
+use waggle_proto::rpc::Streaming;
 use waggle_proto::log::{decode_erased_texts, encode_record};
 use waggle_proto::wire::{self, ImportCount, ImportHead, ImportPart, ImportReply, RenamedMemory};
 

@@ -1,10 +1,12 @@
 //! Generates the message types of both packages: `wire` (between processes, with services) and `log` (persisted).
 
+mod services;
+
 use std::io;
 use std::path::PathBuf;
 
 fn main() -> io::Result<()> {
-    for (folder, services) in [("wire", true), ("log", false)] {
+    for folder in ["wire", "log"] {
         let mut files: Vec<PathBuf> = std::fs::read_dir(folder)?
             .filter_map(|entry| entry.ok().map(|entry| entry.path()))
             .filter(|path| path.extension().is_some_and(|extension| extension == "proto"))
@@ -15,7 +17,7 @@ fn main() -> io::Result<()> {
             continue;
         }
         let descriptors = protox::compile(&files, ["."]).map_err(|error| io::Error::other(format!("{error:?}")))?;
-        let mut builder = tonic_prost_build::configure();
+        let mut builder = prost_build::Config::new();
         // A misspelled `dry_run` must not share anything. Responses stay open to the fields of later releases.
         for request in [
             "Rule",
@@ -32,17 +34,18 @@ fn main() -> io::Result<()> {
             "SendNames",
             "SetTransit",
         ] {
-            builder = builder.message_attribute(
+            builder.message_attribute(
                 format!(".waggle.wire.v1.Site.{request}"),
                 "#[serde(deny_unknown_fields)]",
             );
         }
         builder
-            .btree_map(".waggle.wire.v1.Federation.AuthorNames")
-            .btree_map(".waggle.wire.v1.NodeFindings")
-            .btree_map(".waggle.wire.v1.ReadLogsRequest")
-            .build_client(services)
-            .build_server(services)
+            .btree_map([
+                ".waggle.wire.v1.Federation.AuthorNames",
+                ".waggle.wire.v1.NodeFindings",
+                ".waggle.wire.v1.ReadLogsRequest",
+            ])
+            .service_generator(Box::new(services::Services))
             .type_attribute(
                 ".waggle.wire.v1.Site",
                 "#[derive(serde::Serialize, serde::Deserialize, schemars::JsonSchema)]",
@@ -53,7 +56,6 @@ fn main() -> io::Result<()> {
                 "#[serde(rename_all = \"snake_case\")]",
             )
             .enum_attribute(".waggle.wire.v1.Site.Response.result", "#[serde(untagged)]")
-            .emit_rerun_if_changed(false)
             .compile_fds(descriptors)?;
     }
     Ok(())
