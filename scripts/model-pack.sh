@@ -32,6 +32,6 @@ SUMS
 fi
 mkdir -p "$(dirname "$out")"
 say "packing $model as $name"
-cargo run --quiet --release -p waggle-recall --features tools --bin waggle-model-pack -- "$model" "$name" "$out"
+cargo run --quiet --release -p waggle-encoder --features tools --bin waggle-model-pack -- "$model" "$name" "$out"
 say "wrote $out, $(waggle_sha256 < "$out" | cut -c1-64)"
-say "to use it: copy it over node/recall/model/, and run the golden test of waggle-recall"
+say "to use it: copy it over node/encoder/model/, and run the golden test of waggle-encoder"

@@ -26,7 +26,7 @@ mkdir -p "$tree/lib/systemd/system" "$tree/share/doc/waggle"
 cp deploy/systemd/*.{service,timer} "$tree/lib/systemd/system"
 cp -R README.md CHANGELOG.md LICENSE docs deploy "$tree/share/doc/waggle"
 rm -rf "$tree/share/doc/waggle/deploy/"{tests,debian}
-cat node/recall/model/NOTICE lib/language/src/standing/NOTICE >"$tree/share/doc/waggle/NOTICE"
+cat node/encoder/model/NOTICE lib/language/src/standing/NOTICE >"$tree/share/doc/waggle/NOTICE"
 clients=("${archives:-$CARGO_TARGET_DIR/client-archives}/waggle-client-"*)
 if [ -e "${clients[0]}" ]; then
     install -D -m 0644 -t "$tree/share/waggle/downloads" "${clients[@]}"

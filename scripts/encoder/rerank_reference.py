@@ -1,6 +1,6 @@
-"""Recomputes the logits in node/recall/tests/golden/rerank.json with a float BERT in NumPy.
+"""Recomputes the logits in node/encoder/tests/golden/rerank.json with a float BERT in NumPy.
 
-usage: rerank_reference.py MODEL_DIRECTORY node/recall/tests/golden/rerank.json
+usage: rerank_reference.py MODEL_DIRECTORY node/encoder/tests/golden/rerank.json
 """
 
 # mypy: disable-error-code="import-not-found, import-untyped"

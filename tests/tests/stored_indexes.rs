@@ -8,7 +8,7 @@ use waggle_domain::base::handle::Handle;
 use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::graph::memory::Vector;
 use waggle_domain::state::tables::{Key, Row, TenantKey, typed};
-use waggle_recall::encoder::Encoder;
+use waggle_encoder::Encoder;
 use waggle_tests::cluster::Cluster;
 use waggle_tests::disk::Disk;
 use waggle_tests::offline::{self, Offline, PROJECT};

@@ -11,9 +11,9 @@ use anyhow::{Context as _, Result};
 use serde_json::json;
 use waggle_client::failure::{self, Failure};
 use waggle_client::output::{OutputArgs, print_error};
-use waggle_recall::encoder::folder::{ModelFolder, short_name};
-use waggle_recall::encoder::pack::{PackOptions, pack_directory};
-use waggle_recall::encoder::{Encoder, KernelChoice};
+use waggle_encoder::folder::{ModelFolder, short_name};
+use waggle_encoder::pack::{PackOptions, pack_directory};
+use waggle_encoder::{Encoder, KernelChoice};
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Verb {

@@ -3,7 +3,6 @@
 pub mod briefing;
 pub mod cache;
 pub mod durability;
-pub mod encoder;
 pub mod episode;
 pub mod graph;
 pub mod index;

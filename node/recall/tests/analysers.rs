@@ -10,7 +10,7 @@ use waggle_language::text::calendar::Day;
 use waggle_language::text::{Context, Limits, analyze, cues, query_terms, speaker_of};
 use waggle_language::time_words::interpret;
 use waggle_language::values::values;
-use waggle_recall::encoder::passages::{passages, sentences};
+use waggle_encoder::passages::{passages, sentences};
 
 /// Panics if an analyser does, or if one returns a range that is not part of the text.
 pub(crate) fn analyse(text: &str, at: Millis) {

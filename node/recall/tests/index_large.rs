@@ -6,7 +6,7 @@ use std::sync::Arc;
 use parking_lot::RwLock;
 use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::graph::memory::Vector;
-use waggle_recall::encoder::{self, DIMENSIONS};
+use waggle_encoder::{self as encoder, DIMENSIONS};
 use waggle_recall::index::{Document, Filter, Focus, IndexQuery, Preferences, QueryVector, TenantIndex};
 use waggle_recall::rank::Tuning;
 

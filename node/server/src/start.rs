@@ -19,7 +19,7 @@ use waggle_domain::cluster::meta::{NodeInfo, NodeState, Placement, Replica, Shar
 use waggle_domain::state::command::{ClusterCommand, Command};
 use waggle_domain::state::tables::typed;
 use waggle_recall::cache::IndexCache;
-use waggle_recall::encoder::DIMENSIONS;
+use waggle_encoder::DIMENSIONS;
 use waggle_recall::rank::Tuning;
 use waggle_shard::{Config, Member, Origin, Ports, Proposal, ReplicaConfig, ShardHandle, Shards};
 use waggle_store::{Database, RaftStore};

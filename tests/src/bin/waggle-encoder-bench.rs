@@ -6,7 +6,7 @@
 use std::error::Error;
 use std::time::{Duration, Instant};
 
-use waggle_recall::encoder::{Encoder, Kernel, KernelChoice};
+use waggle_encoder::{Encoder, Kernel, KernelChoice};
 
 /// 12 tokens with the model's own marks.
 const QUERY: &str = "when did we move the weekly planning call to four";

@@ -26,7 +26,8 @@ const ARROWS: &[(&str, &[&str])] = &[
         &["waggle-language", "waggle-domain", "waggle-formats"],
     ),
     ("waggle-shard", &["waggle-domain", "waggle-proto", "waggle-config"]),
-    ("waggle-recall", &["waggle-language", "waggle-domain", "waggle-config"]),
+    ("waggle-encoder", &["waggle-config"]),
+    ("waggle-recall", &["waggle-language", "waggle-domain", "waggle-config", "waggle-encoder"]),
     (
         "waggle-store",
         &[
@@ -55,6 +56,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "waggle-proto",
             "waggle-config",
             "waggle-shard",
+            "waggle-encoder",
             "waggle-recall",
             "waggle-store",
             "waggle-formats",
@@ -94,11 +96,12 @@ const ARROWS: &[(&str, &[&str])] = &[
             "waggle-formats",
             "waggle-domain",
             "waggle-proto",
+            "waggle-encoder",
             "waggle-recall",
         ],
     ),
     ("waggle-runtime", &["waggle-config"]),
-    // Recall for `waggle model`, memory and proto for the admin commands.
+    // The encoder for `waggle model`, memory and proto for the admin commands.
     (
         "waggle",
         &[
@@ -112,7 +115,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "waggle-config",
             "waggle-domain",
             "waggle-proto",
-            "waggle-recall",
+            "waggle-encoder",
         ],
     ),
     (
@@ -131,6 +134,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         &[
             "waggle-launcher",
             "waggle-language",
+            "waggle-encoder",
             "waggle-recall",
             "waggle-domain",
             "waggle-proto",
@@ -159,7 +163,7 @@ const KEPT: &[(&str, &[&str])] = &[
     ("quinn", &["waggle-federation"]),
     ("rmcp", &["waggle-gateway"]),
     ("anydoc", &["waggle-convert"]),
-    ("tokenizers", &["waggle-recall"]),
+    ("tokenizers", &["waggle-encoder"]),
     ("clap", &["waggle", "waggle-client"]),
     ("rusqlite", &["waggle", "waggle-client"]),
 ];

@@ -10,7 +10,7 @@ use reqwest::StatusCode;
 use waggle_client::client::is_loopback;
 use waggle_client::failure::{self, Failure};
 use waggle_client::output::print_error;
-use waggle_recall::encoder::folder::short_name;
+use waggle_encoder::folder::short_name;
 
 const DEFAULT_ENDPOINT: &str = "https://huggingface.co";
 /// The owner of a name without one, as in the sentence-transformers library.

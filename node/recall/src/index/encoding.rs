@@ -11,7 +11,7 @@ use super::columns::{Also, Lists, NEVER, Row, flag};
 use super::interner::Interner;
 use super::{Document, TenantIndex, each_bit, handle_of};
 use crate::briefing::Summary;
-use crate::encoder::passages::sentences;
+use waggle_encoder::passages::sentences;
 use crate::lexical::{EncodedLexicon, HashKey};
 use crate::vectors::{Components, NO_ROW};
 

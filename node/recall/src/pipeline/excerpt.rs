@@ -12,7 +12,7 @@ use waggle_language::text::word_terms;
 use super::episodes::{branch_of, episode};
 use super::request::Context;
 use super::result::{Body, Entry, TurnHit};
-use crate::encoder::passages::{passages, sentences};
+use waggle_encoder::passages::{passages, sentences};
 
 /// Above this many, a cut turn names only the memories that its excerpt contains.
 const MEMORIES_NAMED_MAX: usize = 1;

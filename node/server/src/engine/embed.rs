@@ -20,8 +20,8 @@ use waggle_domain::cluster::meta::NodeId;
 use waggle_domain::graph::memory::{Vector, VectorDraft};
 use waggle_proto::wire::{EmbedReply, EmbedRequest};
 use waggle_recall::cache::Home;
-use waggle_recall::encoder::folder::ModelFolder;
-use waggle_recall::encoder::{self, DIMENSIONS, Divided, Encoder, EncoderPool, KernelChoice, Priority};
+use waggle_encoder::folder::ModelFolder;
+use waggle_encoder::{self as encoder, DIMENSIONS, Divided, Encoder, EncoderPool, KernelChoice, Priority};
 
 use crate::engine::EngineOptions;
 use crate::engine::peers::Peers;

@@ -4,8 +4,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use tokio::sync::Semaphore;
-use waggle_recall::encoder::folder::{FolderError, ModelFolder};
-use waggle_recall::encoder::{CrossEncoder, CrossEncoderError};
+use waggle_encoder::folder::{FolderError, ModelFolder};
+use waggle_encoder::{CrossEncoder, CrossEncoderError};
 
 /// A loaded reranking model, for [`crate::Node::set_reranker`].
 pub struct Reranker {

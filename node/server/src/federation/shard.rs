@@ -17,7 +17,7 @@ use waggle_federation::inbound::{Receiver, compare};
 use waggle_federation::{Code, Directory, convert, outbound, telemetry};
 use waggle_proto::wire::federation::call::Kind;
 use waggle_proto::wire::federation::{Merge, Reply, Request, request};
-use waggle_recall::encoder::passages::PASSAGES_MAX;
+use waggle_encoder::passages::PASSAGES_MAX;
 
 use super::notices::{self, Notices};
 use super::registry::decode_policy;
@@ -337,6 +337,6 @@ fn is_valid_vector(vector: &Vector) -> bool {
     (1..=1 + PASSAGES_MAX).contains(&rows.len())
         && rows.all(|row| {
             let components = row.into();
-            waggle_recall::encoder::Vector { components, scale }.check().is_ok()
+            waggle_encoder::Vector { components, scale }.check().is_ok()
         })
 }

@@ -9,7 +9,7 @@ use waggle_domain::base::id::{Item, Principal, TenantId};
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::state::command::{AttachVectors, Command, LateVector, TenantCommand};
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_recall::encoder::Divided;
+use waggle_encoder::Divided;
 
 use super::{Job, Round};
 use crate::engine::embed::passages;

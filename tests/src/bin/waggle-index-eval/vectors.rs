@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use waggle_domain::graph::memory::Vector;
-use waggle_recall::encoder::Encoder;
+use waggle_encoder::Encoder;
 
 use crate::{Failure, lines, text_of, turn_text};
 

@@ -1,7 +1,7 @@
 //! The vectors of a long memory and its passages. A local model makes them in one pass, and an endpoint gets each text alone.
 
 use waggle_domain::graph::memory::{Vector, VectorDraft};
-use waggle_recall::encoder::{Divided, Priority};
+use waggle_encoder::{Divided, Priority};
 
 use super::{CacheScope, Embedder, Flow, cache_key, flow_of};
 use crate::timings::{self, Phase};

@@ -10,8 +10,8 @@ use waggle_domain::cluster::meta::{NodeId, NodeState};
 use waggle_proto::wire::embed_reply::Embedding;
 use waggle_proto::wire::embed_request::Passages;
 use waggle_proto::wire::{EmbedReply, EmbedRequest};
-use waggle_recall::encoder::passages::PASSAGES_MAX;
-use waggle_recall::encoder::{Divided, Vector};
+use waggle_encoder::passages::PASSAGES_MAX;
+use waggle_encoder::{Divided, Vector};
 
 use crate::engine::peers::Peers;
 use crate::engine::placement_cache::PlacementCache;

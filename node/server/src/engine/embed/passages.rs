@@ -4,8 +4,8 @@
 use waggle_domain::base::kind::Role;
 use waggle_domain::graph::memory::{Vector, VectorDraft};
 use waggle_domain::graph::transcript::Turn;
-use waggle_recall::encoder::Divided;
-use waggle_recall::encoder::passages::{passages, sentences};
+use waggle_encoder::Divided;
+use waggle_encoder::passages::{passages, sentences};
 
 use crate::call::Call;
 

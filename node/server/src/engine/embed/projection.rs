@@ -3,7 +3,7 @@
 //! The matrix has one entry of +1 or -1 in each column, so its rows are orthogonal and cosines hold in expectation. The
 //! ending `/384` of an endpoint's model ID stands for this matrix: another one needs another ending.
 
-use waggle_recall::encoder::DIMENSIONS;
+use waggle_encoder::DIMENSIONS;
 
 pub(super) fn project(values: &[f32]) -> Vec<f32> {
     let mut signs = vec![0_u8; values.len().max(DIMENSIONS)];

@@ -6,7 +6,7 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use waggle_domain::graph::memory::Vector;
-use waggle_recall::encoder::{self, DIMENSIONS, Encoder};
+use waggle_encoder::{self as encoder, DIMENSIONS, Encoder};
 use waggle_tests::texts::Dice;
 
 const PHRASE_WORDS: usize = 6;

@@ -17,7 +17,7 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::VectorDraft;
 use waggle_domain::state::command::{NewMemory, NewTurn, Remember};
 use waggle_domain::state::tables::typed;
-use waggle_recall::encoder::passages::sentences;
+use waggle_encoder::passages::sentences;
 use waggle_tests::cluster::Cluster;
 use waggle_tests::machine::cpu_seconds;
 use waggle_tests::mcp::Client;

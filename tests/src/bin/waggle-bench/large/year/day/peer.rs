@@ -16,7 +16,7 @@ use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::Confidence;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::Vector;
-use waggle_recall::encoder::{self, DIMENSIONS, Encoder};
+use waggle_encoder::{self as encoder, DIMENSIONS, Encoder};
 use waggle_recall::index::{Document, Filter, Focus, IndexQuery, Preferences, QueryVector, TenantIndex};
 use waggle_recall::rank::Tuning;
 use waggle_tests::machine::{cpu_seconds, round};

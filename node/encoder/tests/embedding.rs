@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use waggle_recall::encoder::passages::passages;
-use waggle_recall::encoder::{Divided, Embedding, Encoder};
+use waggle_encoder::passages::passages;
+use waggle_encoder::{Divided, Embedding, Encoder};
 
 fn encoder() -> Encoder {
     Encoder::embedded().expect("the embedded model loads")

@@ -1,8 +1,8 @@
 //! The cross-encoder against logits of the original f32 model, from scripts/encoder/rerank_reference.py.
 
 use serde_json::Value;
-use waggle_recall::encoder::CrossEncoder;
-use waggle_recall::encoder::folder::ModelFolder;
+use waggle_encoder::CrossEncoder;
+use waggle_encoder::folder::ModelFolder;
 
 /// Room for int8 rounding. Logits span about 20.
 const TOLERANCE: f64 = 0.6;

@@ -2,21 +2,21 @@
 //! instructions there; loops over arrays of [`LANES`] values tell the compiler that sums may be split that way.
 
 use super::Kernels;
-use crate::encoder::DIMENSIONS;
+use crate::DIMENSIONS;
 
 pub(super) const LANES: usize = 16;
 /// Adding it leaves the nearest whole number in the low bits: rounding that every vector unit can do.
 const ROUNDING: f32 = 12_582_912.0;
 
 #[derive(Clone, Copy)]
-pub(in crate::encoder) struct NormView<'a> {
-    pub(in crate::encoder) gain: &'a [f32],
-    pub(in crate::encoder) shift: &'a [f32],
-    pub(in crate::encoder) epsilon: f32,
+pub(crate) struct NormView<'a> {
+    pub(crate) gain: &'a [f32],
+    pub(crate) shift: &'a [f32],
+    pub(crate) epsilon: f32,
 }
 
 /// Per output the scale of its weights and its bias.
-pub(in crate::encoder) type Columns<'a> = (&'a [f32], &'a [f32]);
+pub(crate) type Columns<'a> = (&'a [f32], &'a [f32]);
 
 #[inline(always)]
 pub(super) fn multiply_add<K: Kernels>(a: f32, b: f32, c: f32) -> f32 {
@@ -64,7 +64,7 @@ type Spread<'a> = (&'a [f32], &'a [u16]);
 
 /// Rounds each row to -127..=127 by its own largest value, outliers shared out among copies.
 #[inline(always)]
-pub(in crate::encoder) fn quantise<'a, K: Kernels>(
+pub(crate) fn quantise<'a, K: Kernels>(
     input: &[f32],
     (shares, sources): Spread<'_>,
     output: &'a mut Vec<K::Activation>,
@@ -104,7 +104,7 @@ pub(in crate::encoder) fn quantise<'a, K: Kernels>(
 
 /// The first `length` places of a buffer, with stale contents. It never shrinks, because growing it again would clear it.
 #[inline(always)]
-pub(in crate::encoder) fn room<T: Copy + Default>(buffer: &mut Vec<T>, length: usize) -> &mut [T] {
+pub(crate) fn room<T: Copy + Default>(buffer: &mut Vec<T>, length: usize) -> &mut [T] {
     buffer.resize(buffer.len().max(length), T::default());
     &mut buffer[..length]
 }
@@ -129,7 +129,7 @@ fn each_sum<K: Kernels>(
 }
 
 #[inline(always)]
-pub(in crate::encoder) fn scale_sums<K: Kernels>(
+pub(crate) fn scale_sums<K: Kernels>(
     sums: &[i32],
     row_scales: &[f32],
     columns: Columns<'_>,
@@ -140,7 +140,7 @@ pub(in crate::encoder) fn scale_sums<K: Kernels>(
 
 /// Adds to what `output` holds: the way around a layer.
 #[inline(always)]
-pub(in crate::encoder) fn add_sums<K: Kernels>(
+pub(crate) fn add_sums<K: Kernels>(
     sums: &[i32],
     row_scales: &[f32],
     columns: Columns<'_>,
@@ -150,7 +150,7 @@ pub(in crate::encoder) fn add_sums<K: Kernels>(
 }
 
 #[inline(always)]
-pub(in crate::encoder) fn scale_sums_gelu<K: Kernels>(
+pub(crate) fn scale_sums_gelu<K: Kernels>(
     sums: &[i32],
     row_scales: &[f32],
     columns: Columns<'_>,
@@ -160,7 +160,7 @@ pub(in crate::encoder) fn scale_sums_gelu<K: Kernels>(
 }
 
 #[inline(always)]
-pub(in crate::encoder) fn norm_rows<K: Kernels>(rows: &mut [f32], norm: NormView<'_>) {
+pub(crate) fn norm_rows<K: Kernels>(rows: &mut [f32], norm: NormView<'_>) {
     let (rows, _) = rows.as_chunks_mut::<DIMENSIONS>();
     for row in rows {
         self::norm::<K>(row, norm);
@@ -168,7 +168,7 @@ pub(in crate::encoder) fn norm_rows<K: Kernels>(rows: &mut [f32], norm: NormView
 }
 
 #[inline(always)]
-pub(in crate::encoder) fn norm<K: Kernels>(row: &mut [f32; DIMENSIONS], norm: NormView<'_>) {
+pub(crate) fn norm<K: Kernels>(row: &mut [f32; DIMENSIONS], norm: NormView<'_>) {
     let (chunks, _) = row.as_chunks_mut::<LANES>();
     let mut sums = [0.0f32; LANES];
     for chunk in chunks.iter() {
@@ -192,7 +192,7 @@ pub(in crate::encoder) fn norm<K: Kernels>(row: &mut [f32; DIMENSIONS], norm: No
 }
 
 #[inline(always)]
-pub(in crate::encoder) fn mean_rows(rows: &[f32], mean: &mut [f32]) {
+pub(crate) fn mean_rows(rows: &[f32], mean: &mut [f32]) {
     mean.fill(0.0);
     let (rows, _) = rows.as_chunks::<DIMENSIONS>();
     for row in rows {

@@ -4,7 +4,7 @@
 
 use std::sync::OnceLock;
 
-use waggle_recall::encoder::{DIMENSIONS, Encoder, Kernel, KernelChoice, Vector};
+use waggle_encoder::{DIMENSIONS, Encoder, Kernel, KernelChoice, Vector};
 
 const COSINE_MIN: f32 = 0.99;
 const COSINE_MEAN_MIN: f32 = 0.995;

@@ -8,8 +8,8 @@ use std::arch::x86_64::*;
 use std::ops::Range;
 
 use super::{half_u8, narrow_256, quarter_u8};
-use crate::encoder::kernel::MatrixView;
-use crate::encoder::weights::{BLOCK_INPUTS, BLOCK_OUTPUTS};
+use crate::kernel::MatrixView;
+use crate::weights::{BLOCK_INPUTS, BLOCK_OUTPUTS};
 
 const HALF_BLOCK: usize = BLOCK_OUTPUTS / 2;
 /// 255 times this fits an i16.

@@ -11,22 +11,22 @@ mod avx512bw;
 use std::arch::x86_64::*;
 
 use super::{Kernels, MatrixView};
-use crate::encoder::model::{Forward, Quantised};
-use crate::encoder::weights::{BLOCK_INPUTS, BLOCK_OUTPUTS};
+use crate::model::{Forward, Quantised};
+use crate::weights::{BLOCK_INPUTS, BLOCK_OUTPUTS};
 
 const BLOCK_BYTES: usize = BLOCK_OUTPUTS * BLOCK_INPUTS;
 
 /// Proof that this machine has AVX2 and FMA.
 #[derive(Clone, Copy)]
-pub(in crate::encoder) struct Avx2(());
+pub(crate) struct Avx2(());
 
 /// Proof that this machine has AVX-512 with byte instructions.
 #[derive(Clone, Copy)]
-pub(in crate::encoder) struct Avx512Bw(());
+pub(crate) struct Avx512Bw(());
 
 /// Proof that this machine has AVX-512 with byte and vector-neural instructions.
 #[derive(Clone, Copy)]
-pub(in crate::encoder) struct Avx512Vnni(());
+pub(crate) struct Avx512Vnni(());
 
 impl Avx2 {
     pub(super) fn detect() -> Option<Avx2> {

@@ -5,8 +5,8 @@
 use std::path::Path;
 use std::process::ExitCode;
 
-use waggle_recall::encoder::pack::{PackOptions, pack_directory};
-use waggle_recall::encoder::{Encoder, KernelChoice};
+use waggle_encoder::pack::{PackOptions, pack_directory};
+use waggle_encoder::{Encoder, KernelChoice};
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();

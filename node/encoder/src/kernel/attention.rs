@@ -2,8 +2,8 @@
 
 use super::Kernels;
 use super::float::{LANES, exp2, multiply_add};
-use crate::encoder::DIMENSIONS;
-use crate::encoder::model::{ATTENTION_WIDTH, HEAD_WIDTH, HEADS};
+use crate::DIMENSIONS;
+use crate::model::{ATTENTION_WIDTH, HEAD_WIDTH, HEADS};
 
 /// Queries that share one reading of keys and values. Their sums fill twelve of AVX2's sixteen registers.
 const ROWS: usize = 6;
@@ -12,7 +12,7 @@ type Lanes = [f32; LANES];
 
 /// Buffers of one attention head.
 #[derive(Default)]
-pub(in crate::encoder) struct HeadScratch {
+pub(crate) struct HeadScratch {
     /// For each group of [`LANES`] tokens, one line per component.
     keys: Vec<[Lanes; HEAD_WIDTH]>,
     /// For each group of [`LANES`] components, one line per token.
@@ -22,7 +22,7 @@ pub(in crate::encoder) struct HeadScratch {
 
 impl HeadScratch {
     #[inline(always)]
-    pub(in crate::encoder) fn prepare(&mut self, tokens: usize) {
+    pub(crate) fn prepare(&mut self, tokens: usize) {
         let groups = tokens.div_ceil(LANES);
         self.keys.resize(groups, [[0.0; LANES]; HEAD_WIDTH]);
         self.values
@@ -34,7 +34,7 @@ impl HeadScratch {
 
 /// Every token looks at every token, head by head. `input` holds queries, keys and values side by side.
 #[inline(always)]
-pub(in crate::encoder) fn attention<K: Kernels>(input: &[f32], scratch: &mut HeadScratch, output: &mut [f32]) {
+pub(crate) fn attention<K: Kernels>(input: &[f32], scratch: &mut HeadScratch, output: &mut [f32]) {
     let (input, _) = input.as_chunks::<ATTENTION_WIDTH>();
     let (output, _) = output.as_chunks_mut::<DIMENSIONS>();
     for at in (0..HEADS).map(|head| head * HEAD_WIDTH) {

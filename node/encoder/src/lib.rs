@@ -88,7 +88,7 @@ pub enum ModelError {
 #[repr(C, align(64))]
 struct Aligned<Bytes: ?Sized>(Bytes);
 
-static EMBEDDED: &Aligned<[u8]> = &Aligned(*include_bytes!("../../model/minilm-l6-v2.wgl"));
+static EMBEDDED: &Aligned<[u8]> = &Aligned(*include_bytes!("../model/minilm-l6-v2.wgl"));
 
 impl Encoder {
     /// The model inside this program, on the fastest kernel of this machine.

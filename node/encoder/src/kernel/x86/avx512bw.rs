@@ -4,8 +4,8 @@ use std::arch::x86_64::*;
 
 use super::avx2::{Quad, Split, split};
 use super::{BLOCK_BYTES, narrow_512, wide_u8};
-use crate::encoder::kernel::MatrixView;
-use crate::encoder::weights::{BLOCK_INPUTS, BLOCK_OUTPUTS};
+use crate::kernel::MatrixView;
+use crate::weights::{BLOCK_INPUTS, BLOCK_OUTPUTS};
 
 /// Panels of 16 outputs that a tile takes together.
 const PANELS: usize = 4;

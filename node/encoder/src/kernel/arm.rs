@@ -5,8 +5,8 @@ use std::arch::aarch64::{int32x4_t, uint8x16_t, vdupq_n_s32};
 use std::arch::{asm, is_aarch64_feature_detected};
 
 use super::{Kernels, MatrixView};
-use crate::encoder::model::{Forward, Quantised};
-use crate::encoder::weights::{BLOCK_INPUTS, BLOCK_OUTPUTS};
+use crate::model::{Forward, Quantised};
+use crate::weights::{BLOCK_INPUTS, BLOCK_OUTPUTS};
 
 const REGISTER_BYTES: usize = 16;
 /// Registers that hold one block of weights, and the sums of its outputs.
@@ -14,7 +14,7 @@ const REGISTERS: usize = BLOCK_OUTPUTS * BLOCK_INPUTS / REGISTER_BYTES;
 
 /// Proof that this machine has the dot product extension.
 #[derive(Clone, Copy)]
-pub(in crate::encoder) struct Neon(());
+pub(crate) struct Neon(());
 
 impl Neon {
     pub(super) fn detect() -> Option<Neon> {

@@ -2,7 +2,7 @@
 
 use super::float::{exp2, gelu};
 use super::*;
-use crate::encoder::weights::blocked_index;
+use crate::weights::blocked_index;
 
 /// Whole numbers in -127..=127 from a seed, without a library.
 fn numbers(seed: u64, count: usize) -> Vec<i8> {

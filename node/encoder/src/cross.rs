@@ -117,7 +117,7 @@ mod tests {
 
     #[test]
     fn a_sentence_model_is_refused() {
-        let loaded = CrossEncoder::from_packed(crate::encoder::EMBEDDED.0.to_vec());
+        let loaded = CrossEncoder::from_packed(crate::EMBEDDED.0.to_vec());
         assert!(matches!(loaded, Err(CrossEncoderError::NoClassifier)));
     }
 

@@ -1,11 +1,11 @@
 //! Plain Rust, for machines without a path of their own. The compiler turns the inner loop into whatever it has.
 
 use super::{Kernels, MatrixView};
-use crate::encoder::model::{Forward, Quantised};
-use crate::encoder::weights::{BLOCK_INPUTS, BLOCK_OUTPUTS};
+use crate::model::{Forward, Quantised};
+use crate::weights::{BLOCK_INPUTS, BLOCK_OUTPUTS};
 
 #[derive(Clone, Copy)]
-pub(in crate::encoder) struct Portable;
+pub(crate) struct Portable;
 
 impl Kernels for Portable {
     type Activation = i16;

@@ -1,0 +1,5 @@
+//! The integration tests of this crate, linked as one binary.
+
+mod embedding;
+mod golden_encoder;
+mod golden_reranker;
