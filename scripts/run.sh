@@ -12,7 +12,7 @@ say "step 2 of 3: RocksDB"
 scripts/rocksdb.sh > /dev/null
 source scripts/env.sh # now with RocksDB's directory
 say "step 3 of 3: waggle"
-MAKEFLAGS=$WAGGLE_MAKEFLAGS cargo build --profile quick -p waggle
+MAKEFLAGS=$WAGGLE_MAKEFLAGS cargo build --profile quick -p waggle --message-format json-render-diagnostics | scripts/progress/report.sh
 # People have this path in PATH and in their hooks.
 mkdir -p "$CARGO_TARGET_DIR/release"
 rm -f "$CARGO_TARGET_DIR/release/waggle"

@@ -74,3 +74,8 @@ fn format_8_with_forgetting_hidden_spans_owed_erasures_members_and_sections() {
 fn format_9_with_moved_notes_finished_projects_marks_and_held_sections() {
     assert!(replay(include_bytes!("format-9.bin")) > 1_000);
 }
+
+#[test]
+fn format_10_with_erased_texts_reviews_and_rival_replacements() {
+    assert!(replay(include_bytes!("format-10.bin")) > 1_000);
+}

@@ -1,10 +1,21 @@
 #!/usr/bin/env bash
 # usage: proto/tests/replay/record.sh FORMAT CHECKOUT
 # Writes format-FORMAT.bin with the code of that format's release. CHECKOUT is a scratch clone at the release's commit.
-# It knows the code of formats 1 to 9. Later releases have the domain in lib/domain, and three types of command.
 set -euo pipefail
 here=$(realpath "$(dirname "$0")")
 cd "$2"
+if [ "$1" -ge 10 ]; then
+    export LOG=$here/format-$1.bin
+    : > "$LOG"
+    cat "$here/record_erased_texts.rs" >> lib/domain/tests/random_commands/removals.rs
+    for crate in lib/domain node/documents; do
+        cat "$here/digest.rs" "$here/record_tests.rs" >> $crate/tests/main.rs
+        printf '[dev-dependencies.waggle-proto]\nworkspace = true\n' >> $crate/Cargo.toml
+    done
+    sed -i 's/^use waggle_domain::apply::apply;/use crate::recording as apply;/' \
+        lib/domain/tests/{erasure,handoff,history,random_commands/sites}.rs node/documents/tests/shard.rs
+    exec env PROPTEST_CASES=4 cargo test -p waggle-domain -p waggle-documents --test integration --no-fail-fast -- --test-threads 1
+fi
 mkdir -p proto/tests/record
 if [ "$1" -lt 4 ]; then
     random=node/memory/tests/random_commands

@@ -7,4 +7,4 @@ cd "$(dirname "$0")/../../.."
 folder=tests/compatibility/packages release=${1:?usage: record.sh COMMIT}
 git rev-parse --verify "$release^{commit}" > /dev/null
 rm -f "$folder"/*.tar.gz "$folder"/*.patch
-git archive --output "$folder/$release.tar.gz" "$release" python/tests typescript/tests docs/guide/python.md examples
+git archive --output "$folder/$release.tar.gz" "$release" python/tests typescript/tests docs/guide/python.md docs/examples
