@@ -239,7 +239,11 @@ pub(crate) type Seal<'a> = &'a dyn Fn(&[u32], Left, i64) -> String;
 impl Answer {
     /// The empty lists at the end of `output` are those that items fill.
     pub(crate) fn of(output: &impl Serialize) -> Self {
-        let Value::Object(mut head) = json!(output) else {
+        Self::of_json(json!(output))
+    }
+
+    fn of_json(output: Value) -> Self {
+        let Value::Object(mut head) = output else {
             return Self::default();
         };
         let trailing = head

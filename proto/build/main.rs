@@ -45,6 +45,9 @@ fn main() -> io::Result<()> {
                 ".waggle.wire.v1.NodeFindings",
                 ".waggle.wire.v1.ReadLogsRequest",
             ])
+            // prost's own `Debug` is compiled for every message, and a derived one only where it is used.
+            .skip_debug(["."])
+            .type_attribute(".", "#[derive(Debug)]")
             .service_generator(Box::new(services::Services))
             .type_attribute(
                 ".waggle.wire.v1.Site",

@@ -44,7 +44,9 @@ fn client(service: &Service) -> String {
         let constant = method.name.to_ascii_uppercase();
         let path = format!("/{}/{}", full_name(service), method.proto_name);
         let Method {
-            input_type, output_type, ..
+            input_type,
+            output_type,
+            ..
         } = method;
         constants.push_str(&format!(
             "pub const {constant}: rpc::Method<super::{input_type}, super::{output_type}> = rpc::Method::at({path:?});\n"

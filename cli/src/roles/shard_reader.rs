@@ -16,8 +16,8 @@ use waggle_client::failure::{self, Failure};
 use waggle_config::{GatewayConfig, checked};
 use waggle_domain::cluster::meta::{NodeId, NodeState, Placement, ShardId};
 use waggle_node::NoPeers;
-use waggle_proto::rpc::Streaming;
 use waggle_proto::introduction::Introduction;
+use waggle_proto::rpc::Streaming;
 use waggle_proto::wire::archive_service_client::ArchiveServiceClient;
 use waggle_proto::wire::backup_service_client::BackupServiceClient;
 use waggle_proto::wire::backup_status_service_client::BackupStatusServiceClient;
@@ -276,7 +276,7 @@ impl ShardReader {
     }
 
     /// `take` returns whether a page was the last.
-    fn drain<P>(
+    fn drain<P: prost::Message + Default>(
         &self,
         shard: ShardId,
         opening: impl Future<Output = Result<Streaming<P>>>,

@@ -1,7 +1,7 @@
 //! The fields of an input type, read from its JSON schema.
 
-use schemars::JsonSchema;
 use schemars::generate::SchemaSettings;
+use schemars::{Schema, SchemaGenerator};
 use serde_json::Value;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,9 +62,9 @@ pub(crate) enum FieldKind {
 }
 
 /// In declaration order.
-pub(crate) fn fields_of<T: JsonSchema>() -> Vec<Field> {
+pub(crate) fn fields_of(input: fn(&mut SchemaGenerator) -> Schema) -> Vec<Field> {
     let settings = SchemaSettings::draft2020_12().with(|settings| settings.inline_subschemas = true);
-    let root = settings.into_generator().into_root_schema_for::<T>().to_value();
+    let root = input(&mut settings.into_generator()).to_value();
     let properties = root["properties"].as_object().into_iter().flatten();
     let required = strings(&root["required"]);
     properties

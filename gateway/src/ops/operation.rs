@@ -185,6 +185,10 @@ pub(crate) struct Entry {
     pub(super) run: Run,
 }
 
+fn unreadable(error: serde_json::Error) -> Fault {
+    Fault::validation("", error.to_string())
+}
+
 impl Entry {
     /// Whether a connection's defaults apply. A removal must name what it takes.
     pub(crate) fn takes_defaults(&self) -> bool {
@@ -199,7 +203,7 @@ impl Entry {
             access,
             effect: O::EFFECT,
             payload: O::PAYLOAD,
-            fields: fields_of::<O>(),
+            fields: fields_of(O::json_schema),
             output: SchemaGenerator::subschema_for::<O::Output>,
             routes: Vec::new(),
             is_tool: false,
@@ -224,8 +228,7 @@ impl Entry {
             agent: None,
             run: |cx, arguments| {
                 Box::pin(async move {
-                    let input: O = serde_json::from_value(Value::Object(arguments))
-                        .map_err(|error| Fault::validation("", error.to_string()))?;
+                    let input: O = serde_json::from_value(Value::Object(arguments)).map_err(unreadable)?;
                     let Reply {
                         answer, status, file, ..
                     } = input.run(cx).await?;

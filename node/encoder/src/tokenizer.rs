@@ -1,11 +1,9 @@
 //! WordPiece with the rules of BERT, or Unigram as its tokenizer.json says. Never pads; cuts at the longest input of the model.
 
-use tokenizers::decoders::wordpiece::WordPiece as WordPieceDecoder;
 use tokenizers::models::wordpiece::WordPiece;
 use tokenizers::normalizers::bert::BertNormalizer;
 use tokenizers::pre_tokenizers::bert::BertPreTokenizer;
-use tokenizers::processors::bert::BertProcessing;
-use tokenizers::{AddedToken, Model as _, TokenizerBuilder, TokenizerImpl};
+use tokenizers::{AddedToken, Model as _};
 
 use super::ModelError;
 use super::weights::Packed;
@@ -13,15 +11,8 @@ use super::weights::Packed;
 /// A long text is read piece by piece, so that a megabyte costs no more than the part that the model sees.
 const PIECE_BYTES: usize = 4096;
 
-type Bert = TokenizerImpl<WordPiece, BertNormalizer, BertPreTokenizer, BertProcessing, WordPieceDecoder>;
-
-enum Inner {
-    WordPiece(Box<Bert>),
-    Unigram(Box<tokenizers::Tokenizer>),
-}
-
 pub(super) struct Tokenizer {
-    inner: Inner,
+    inner: tokenizers::Tokenizer,
     start: u32,
     end: u32,
     unknown: u32,
@@ -77,19 +68,10 @@ impl Tokenizer {
         for special in &rules.special {
             id_of(special)?;
         }
-        let mut inner: Bert = TokenizerBuilder::new()
-            .with_model(model)
-            .with_normalizer(Some(BertNormalizer::new(
-                rules.clean_text,
-                rules.split_cjk,
-                rules.strip_accents,
-                rules.lowercase,
-            )))
-            .with_pre_tokenizer(Some(BertPreTokenizer))
-            .with_post_processor(None)
-            .with_decoder(None)
-            .build()
-            .map_err(refuse)?;
+        let normalizer = BertNormalizer::new(rules.clean_text, rules.split_cjk, rules.strip_accents, rules.lowercase);
+        let mut inner = tokenizers::Tokenizer::new(model);
+        inner.with_normalizer(Some(normalizer));
+        inner.with_pre_tokenizer(Some(BertPreTokenizer));
         let special: Vec<AddedToken> = rules
             .special
             .iter()
@@ -97,7 +79,7 @@ impl Tokenizer {
             .collect();
         inner.add_special_tokens(&special);
         Ok(Tokenizer {
-            inner: Inner::WordPiece(Box::new(inner)),
+            inner,
             start,
             end,
             unknown,
@@ -108,7 +90,9 @@ impl Tokenizer {
     fn load_unigram(packed: &Packed) -> Result<Tokenizer, ModelError> {
         let rules = &packed.manifest.tokenizer;
         let refuse = |error: tokenizers::Error| ModelError::Tokenizer(error.to_string());
-        let mut inner = tokenizers::Tokenizer::from_bytes(packed.vocabulary()?).map_err(refuse)?;
+        // The library's `from_bytes` is generic, and would compile its whole deserializer again in this crate.
+        let description = str::from_utf8(packed.vocabulary()?).map_err(|error| refuse(error.into()))?;
+        let mut inner: tokenizers::Tokenizer = description.parse().map_err(refuse)?;
         inner.with_padding(None);
         inner.with_truncation(None).map_err(refuse)?;
         // The forward pass indexes the token embeddings by id.
@@ -124,7 +108,7 @@ impl Tokenizer {
         };
         let (start, end, unknown) = (id_of(&rules.start)?, id_of(&rules.end)?, id_of(&rules.unknown)?);
         Ok(Tokenizer {
-            inner: Inner::Unigram(Box::new(inner)),
+            inner,
             start,
             end,
             unknown,
@@ -178,11 +162,7 @@ impl Tokenizer {
     }
 
     fn append(&self, piece: &str, ids: &mut Vec<u32>) {
-        let encoded = match &self.inner {
-            Inner::WordPiece(inner) => inner.encode_fast(piece, false),
-            Inner::Unigram(inner) => inner.encode_fast(piece, false),
-        };
-        match encoded {
+        match self.inner.encode_fast(piece, false) {
             Ok(encoding) => ids.extend_from_slice(encoding.get_ids()),
             // Only a vocabulary without its unknown mark can fail, and that was refused at load. Should the library find
             // another reason, the piece counts as unknown: no vector is better than one made of nothing.

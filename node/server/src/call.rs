@@ -19,6 +19,7 @@ use waggle_shard::{Proposal, Unavailable};
 
 use crate::engine::embed::CacheScope;
 use crate::engine::indexes::{Cover, Reach};
+use crate::engine::reads::{AnyRead, AnyReadOfRows, AnyReading, AnyResult, Reading, boxed};
 use crate::engine::{Engine, leader_eligibility};
 use crate::error::CallError;
 use crate::timings::{self, Phase};
@@ -34,6 +35,9 @@ const INDEX_WAIT_MAX: Duration = Duration::from_millis(100);
 /// Another node takes over within seconds, if there is one.
 const STANDS_STILL_RETRY_AFTER: Duration = Duration::from_millis(500);
 const BOUNDED_POLL: Duration = Duration::from_millis(5);
+
+type ReadOnce = Box<dyn FnOnce(&Engine, TenantRows<'_>) -> AnyResult + Send>;
+type RepeatableRead = Box<dyn Fn(&Engine, TenantRows<'_>) -> AnyResult + Send>;
 
 /// A call whose tenant this node serves.
 #[derive(Clone)]
@@ -297,35 +301,39 @@ impl Call {
     }
 
     /// Reads the tenant's rows on a blocking thread.
-    pub(crate) async fn read<T, F>(&self, read: F) -> Result<T, CallError>
-    where
-        T: Send + 'static,
-        F: FnOnce(&Engine, TenantRows<'_>) -> Result<T, CallError> + Send + 'static,
-    {
+    pub(crate) fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&Engine, TenantRows<'_>) -> Result<T, CallError> + Send + 'static,
+    ) -> Reading<'_, T> {
+        Reading::new(self.read_any(Box::new(move |engine, rows| boxed(read(engine, rows)))))
+    }
+
+    fn read_any(&self, read: ReadOnce) -> AnyReading<'_> {
         let call = self.clone();
-        self.engine
-            .blocking_for(Some(&self.flow), move |engine| {
-                engine.with_rows(call.shard, &call.tenant, |rows| {
-                    rows.permitted(call.view(rows).as_ref(), |rows| read(engine, rows))
-                })
+        let permitted: AnyRead = Box::new(move |engine| {
+            engine.with_rows(call.shard, &call.tenant, |rows| {
+                rows.permitted(call.view(rows).as_ref(), |rows| read(engine, rows))
             })
-            .await
+        });
+        self.engine.blocking_any(Some(&self.flow), permitted)
     }
 
     /// Reads a few of the tenant's rows, without another thread if they lie in memory. `read` may run twice.
-    pub(crate) async fn read_few<T, F>(&self, read: F) -> Result<T, CallError>
-    where
-        T: Send + 'static,
-        F: Fn(&Engine, TenantRows<'_>) -> Result<T, CallError> + Send + 'static,
-    {
+    pub(crate) fn read_few<T: Send + 'static>(
+        &self,
+        read: impl Fn(&Engine, TenantRows<'_>) -> Result<T, CallError> + Send + 'static,
+    ) -> Reading<'_, T> {
+        Reading::new(self.read_few_any(Box::new(move |engine, rows| boxed(read(engine, rows)))))
+    }
+
+    fn read_few_any(&self, read: RepeatableRead) -> AnyReading<'_> {
         let call = self.clone();
-        self.engine
-            .few_rows_for(Some(&self.flow), self.shard, move |engine, tables| {
-                engine.gated(call.shard, &call.tenant, tables, |rows| {
-                    rows.permitted(call.view(rows).as_ref(), |rows| read(engine, rows))
-                })
+        let permitted: AnyReadOfRows = Box::new(move |engine, tables| {
+            engine.gated(call.shard, &call.tenant, tables, |rows| {
+                rows.permitted(call.view(rows).as_ref(), |rows| read(engine, rows))
             })
-            .await?
+        });
+        self.engine.few_rows_any(Some(&self.flow), self.shard, permitted)
     }
 
     /// What this call led to the first time, if it is a repetition: what it was about may be gone by now (I-10).

@@ -17,6 +17,7 @@ pub(crate) mod permits;
 pub(crate) mod placement_cache;
 mod propose;
 pub(crate) mod qdrant;
+pub(crate) mod reads;
 pub(crate) mod repair;
 pub(crate) mod reranker;
 pub(crate) mod stalls;
@@ -24,7 +25,6 @@ mod thread_safety;
 pub(crate) mod verifier;
 pub(crate) mod watches;
 
-use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64};
@@ -38,7 +38,6 @@ use waggle_config::checked::embedding::EmbeddingConfig;
 use waggle_config::format;
 use waggle_config::limits::TENANTS_MAX;
 use waggle_config::runtime::clock::Clock;
-use waggle_config::runtime::fair_queue::Flow;
 use waggle_config::runtime::places::Places;
 use waggle_domain::base::format::{FormatRange, FormatVersion};
 use waggle_domain::base::id::TenantId;
@@ -56,7 +55,6 @@ use waggle_shard::{Position, ShardHandle, Shards};
 use waggle_store::{Database, RaftStore};
 
 use crate::error::CallError;
-use crate::timings::{self, Phase};
 use disks::Disks;
 use embed::Embedder;
 use move_board::MoveBoard;
@@ -174,8 +172,6 @@ pub(crate) struct Engine {
     pub(crate) switch_waited_for: tokio::sync::Notify,
 }
 
-type AnyRead = Box<dyn FnOnce(&Engine) -> Result<Box<dyn Any + Send>, CallError> + Send>;
-
 impl Engine {
     /// Whether a shard takes nothing but deletions: the disks of so many voters have reached their reserve that the rest is no
     /// majority. Else they would run full, and then not even a deletion could be committed. While the others have room, a leader
@@ -252,107 +248,6 @@ impl Engine {
         };
         let position = Position::decode(&bytes).map_err(|malformed| failed(&malformed))?;
         Ok(position.applied.map_or(0, |entry| entry.index))
-    }
-
-    /// Runs a read on a blocking thread: RocksDB and index scans never run on the async threads.
-    pub(crate) async fn blocking<T, F>(self: &Arc<Self>, read: F) -> Result<T, CallError>
-    where
-        T: Send + 'static,
-        F: FnOnce(&Engine) -> Result<T, CallError> + Send + 'static,
-    {
-        self.blocking_for(Some(&Flow::default()), read).await
-    }
-
-    /// The same in the turn of a caller. Without one, the read does not wait.
-    pub(crate) async fn blocking_for<T, F>(self: &Arc<Self>, flow: Option<&Flow>, read: F) -> Result<T, CallError>
-    where
-        T: Send + 'static,
-        F: FnOnce(&Engine) -> Result<T, CallError> + Send + 'static,
-    {
-        let value = self
-            .blocking_any(flow, Box::new(move |engine| Ok(Box::new(read(engine)?))))
-            .await?;
-        value
-            .downcast()
-            .map(|value| *value)
-            .map_err(|_| CallError::halted("run a read", &"its result has another type"))
-    }
-
-    /// Tokio's task machinery is compiled again for each type of closure and result, so all reads share one.
-    async fn blocking_any(
-        self: &Arc<Self>,
-        flow: Option<&Flow>,
-        read: AnyRead,
-    ) -> Result<Box<dyn Any + Send>, CallError> {
-        let waiting = timings::time(Phase::Wait);
-        let permit = match flow {
-            Some(flow) => Some(self.reads.acquire(flow).await),
-            None => None,
-        };
-        drop(waiting);
-        let engine = Arc::clone(self);
-        let done = tokio::task::spawn_blocking(move || {
-            let _permit = permit;
-            read(&engine)
-        });
-        match done.await {
-            Ok(result) => result,
-            Err(failed) => Err(CallError::of_task("run a read", &failed)),
-        }
-    }
-
-    /// Takes a text of so many bytes apart on a blocking thread; a long one waits for its turn.
-    pub(crate) async fn with_text<T, F>(self: &Arc<Self>, flow: &Flow, bytes: usize, read: F) -> Result<T, CallError>
-    where
-        T: Send + 'static,
-        F: FnOnce(&Engine) -> Result<T, CallError> + Send + 'static,
-    {
-        let turn = if bytes > LONG_TEXT_BYTES {
-            Some(self.long_texts.acquire(flow).await)
-        } else {
-            None
-        };
-        // The work outlives a call that times out, and must keep its turn until it ends.
-        self.blocking_for(Some(flow), move |engine| {
-            let _turn = turn;
-            read(engine)
-        })
-        .await
-    }
-
-    /// Reads a few rows, past the gate of a move: here if all of them lie in memory, else on a blocking thread. Handing a read over costs more
-    /// than a few rows do; many, or an index, belong to [`Self::blocking`]. `read` may run twice.
-    pub(crate) async fn few_rows<T, F>(self: &Arc<Self>, shard: ShardId, read: F) -> Result<T, CallError>
-    where
-        T: Send + 'static,
-        F: Fn(&Self, &dyn ReadTables) -> T + Send + 'static,
-    {
-        // Every call begins with the lookup of its key, which must not wait behind searches.
-        let flow = (shard != ShardId::META).then(Flow::default);
-        self.few_rows_for(flow.as_ref(), shard, read).await
-    }
-
-    /// The same in the turn of a caller.
-    pub(crate) async fn few_rows_for<T, F>(
-        self: &Arc<Self>,
-        flow: Option<&Flow>,
-        shard: ShardId,
-        read: F,
-    ) -> Result<T, CallError>
-    where
-        T: Send + 'static,
-        F: Fn(&Self, &dyn ReadTables) -> T + Send + 'static,
-    {
-        let failed = |fault: waggle_store::Fault| CallError::unreadable("read rows", &fault);
-        let resident = self.database.read_resident(shard, |tables| read(self, tables));
-        if let Some(answer) = resident.map_err(failed)? {
-            return self.still_here(shard, answer);
-        }
-        self.blocking_for(flow, move |engine| {
-            let read = engine.database.read(shard, |tables| read(engine, tables));
-            engine.still_here(shard, read.map_err(failed)?)
-        })
-        .await
     }
 
     /// The rows of a tenant as they are now.
