@@ -63,9 +63,7 @@ impl People {
     }
 
     pub(crate) async fn send(&self, request: PeopleRequest) -> Result<PeopleReply, Fault> {
-        self.cluster
-            .meta(request)
-            .await
+        self.cluster.meta(request).await
     }
 
     /// Fails only if the meta shard does not respond and one of the authors is new to this gateway.

@@ -148,10 +148,7 @@ impl Context<'_> {
 
     /// Sends a request to the meta shard.
     pub(super) async fn send_meta<R: MetaRpc>(&self, request: R) -> Result<R::Response, Fault> {
-        self.app
-            .cluster
-            .meta(request)
-            .await
+        self.app.cluster.meta(request).await
     }
 
     /// As [`Self::send_meta`], for a request that takes longer than a lookup.

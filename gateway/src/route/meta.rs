@@ -6,8 +6,8 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use waggle_config::limits::RPC_BYTES_MAX;
 use waggle_domain::cluster::meta::ShardId;
-use waggle_proto::{rpc, wire};
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
+use waggle_proto::{rpc, wire};
 
 use super::choose::gather_responses;
 use super::retry_policy::{RetryDecision, backoff};
@@ -33,7 +33,11 @@ impl Cluster {
 
     pub(super) async fn meta_until<R: MetaRpc>(&self, deadline: Instant, request: R) -> Result<R::Response, Fault> {
         let request = rpc::encode(&request);
-        decode(&self.at_meta(deadline, META_ATTEMPT_MAX, R::METHOD.path, request).await?)
+        decode(
+            &self
+                .at_meta(deadline, META_ATTEMPT_MAX, R::METHOD.path, request)
+                .await?,
+        )
     }
 
     /// The attempts of a call, for an encoded request. `patience` is what one node may take.

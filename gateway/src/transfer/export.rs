@@ -14,8 +14,8 @@ use waggle_domain::governance::erasure::text::ErasedText;
 use waggle_domain::graph::record::{MemoryRecord, Record};
 use waggle_formats::error::WriteError;
 use waggle_formats::{abhi, backup, graphml};
-use waggle_proto::rpc::Streaming;
 use waggle_proto::log::{decode_erased_texts, decode_record};
+use waggle_proto::rpc::Streaming;
 use waggle_proto::wire::{ExportHead, ExportPage, ExportRequest, ExportSelection};
 
 use super::description::{Description, Format, SecretsPolicy};

@@ -5,7 +5,7 @@ use std::io::{Cursor, Read, Seek};
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use waggle_formats::spool::{Decrypted, FileKey};
+use waggle_cipher::{Decrypted, FileKey};
 
 use crate::fault::Fault;
 

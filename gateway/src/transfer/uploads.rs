@@ -20,11 +20,11 @@ use sha2::{Digest, Sha256};
 use tokio::fs::{self, File};
 use tokio::io::AsyncWriteExt;
 use uuid::Uuid;
+use waggle_cipher::{Cipher, FileKey};
 use waggle_config::limits::{
     TRANSFER_STALL_MAX, TRANSFER_TIME_MAX, UPLOAD_AGE_MAX, UPLOAD_BYTES_MAX, UPLOADS_BYTES_MAX, UPLOADS_PER_TENANT_MAX,
 };
 use waggle_domain::base::time::Millis;
-use waggle_formats::spool::{Cipher, FileKey};
 
 use super::source::Source;
 use crate::auth::Caller;

@@ -11,7 +11,6 @@ pub mod counts;
 pub mod error;
 pub mod secrets;
 pub mod signature;
-pub mod spool;
 
 pub mod abhi;
 pub mod backup;

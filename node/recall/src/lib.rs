@@ -13,4 +13,3 @@ pub mod rank;
 pub mod stored;
 pub mod topics;
 pub mod turns;
-mod vectors;

@@ -2,6 +2,7 @@
 
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::time::Millis;
+use waggle_encoder::passages::{passages, sentences};
 use waggle_language::extract::secrets::find_secrets;
 use waggle_language::extract::{ExtractInput, decompose, extract, mask_own_output, unextracted_sentences};
 use waggle_language::passage::PassageFinder;
@@ -10,7 +11,6 @@ use waggle_language::text::calendar::Day;
 use waggle_language::text::{Context, Limits, analyze, cues, query_terms, speaker_of};
 use waggle_language::time_words::interpret;
 use waggle_language::values::values;
-use waggle_encoder::passages::{passages, sentences};
 
 /// Panics if an analyser does, or if one returns a range that is not part of the text.
 pub(crate) fn analyse(text: &str, at: Millis) {

@@ -16,9 +16,9 @@ use waggle_domain::state::command::{
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::model::Model;
 use waggle_domain::state::tables::typed::TenantRows;
+use waggle_encoder::Encoder;
 use waggle_language::extract::{ExtractInput, RULES_VERSION, Speaker, extract};
 use waggle_language::read::{StatementInput, read_statement};
-use waggle_encoder::Encoder;
 use waggle_recall::index::{Document, TenantIndex};
 use waggle_recall::pipeline::{Body, Recall, Request, Source, recall};
 use waggle_recall::project::Summaries;

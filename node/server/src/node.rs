@@ -17,7 +17,13 @@ use waggle_config::runtime::tasks::{Reason, Tasks};
 use waggle_domain::base::format::FormatRange;
 use waggle_domain::cluster::meta::{NodeId, NodeState, Placement};
 use waggle_proto::rpc;
-use waggle_proto::wire::{approval_service_server, archive_service_server, audit_service_server, backup_service_server, backup_status_service_server, cluster_service_server, document_service_server, erasure_service_server, handle_service_server, health_service_server, history_service_server, hook_service_server, insight_service_server, memory_service_server, meta_service_server, quota_service_server, transcript_service_server, transfer_service_server, usage_service_server};
+use waggle_proto::wire::{
+    approval_service_server, archive_service_server, audit_service_server, backup_service_server,
+    backup_status_service_server, cluster_service_server, document_service_server, erasure_service_server,
+    handle_service_server, health_service_server, history_service_server, hook_service_server, insight_service_server,
+    memory_service_server, meta_service_server, quota_service_server, transcript_service_server,
+    transfer_service_server, usage_service_server,
+};
 use waggle_shard::Settings;
 use waggle_store::{Identity, StoreOptions};
 

@@ -14,7 +14,9 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("waggle-language", &["waggle-domain"]),
     ("waggle-proto", &["waggle-domain", "waggle-compress"]),
     ("waggle-config", &["waggle-domain"]),
+    ("waggle-cipher", &[]),
     ("waggle-compress", &[]),
+    ("waggle-vectors", &["waggle-domain"]),
     ("waggle-convert", &["waggle-domain"]),
     ("pdf-inspector", &[]),
     (
@@ -27,7 +29,16 @@ const ARROWS: &[(&str, &[&str])] = &[
     ),
     ("waggle-shard", &["waggle-domain", "waggle-proto", "waggle-config"]),
     ("waggle-encoder", &["waggle-config"]),
-    ("waggle-recall", &["waggle-language", "waggle-domain", "waggle-config", "waggle-encoder"]),
+    (
+        "waggle-recall",
+        &[
+            "waggle-language",
+            "waggle-domain",
+            "waggle-config",
+            "waggle-encoder",
+            "waggle-vectors",
+        ],
+    ),
     (
         "waggle-store",
         &[
@@ -69,6 +80,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "waggle-gateway",
         &[
+            "waggle-cipher",
             "waggle-language",
             "waggle-domain",
             "waggle-proto",

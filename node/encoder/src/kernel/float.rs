@@ -129,33 +129,18 @@ fn each_sum<K: Kernels>(
 }
 
 #[inline(always)]
-pub(crate) fn scale_sums<K: Kernels>(
-    sums: &[i32],
-    row_scales: &[f32],
-    columns: Columns<'_>,
-    output: &mut [f32],
-) {
+pub(crate) fn scale_sums<K: Kernels>(sums: &[i32], row_scales: &[f32], columns: Columns<'_>, output: &mut [f32]) {
     each_sum::<K>(sums, row_scales, columns, output, |out, x| *out = x);
 }
 
 /// Adds to what `output` holds: the way around a layer.
 #[inline(always)]
-pub(crate) fn add_sums<K: Kernels>(
-    sums: &[i32],
-    row_scales: &[f32],
-    columns: Columns<'_>,
-    output: &mut [f32],
-) {
+pub(crate) fn add_sums<K: Kernels>(sums: &[i32], row_scales: &[f32], columns: Columns<'_>, output: &mut [f32]) {
     each_sum::<K>(sums, row_scales, columns, output, |out, x| *out += x);
 }
 
 #[inline(always)]
-pub(crate) fn scale_sums_gelu<K: Kernels>(
-    sums: &[i32],
-    row_scales: &[f32],
-    columns: Columns<'_>,
-    output: &mut [f32],
-) {
+pub(crate) fn scale_sums_gelu<K: Kernels>(sums: &[i32], row_scales: &[f32], columns: Columns<'_>, output: &mut [f32]) {
     each_sum::<K>(sums, row_scales, columns, output, |out, x| *out = gelu::<K>(x));
 }
 

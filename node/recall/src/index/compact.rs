@@ -2,7 +2,7 @@
 
 use super::columns::{NEVER, Row, flag};
 use super::{TenantIndex, each_bit, set_bit};
-use crate::vectors::NO_ROW;
+use waggle_vectors::NO_ROW;
 
 /// Fewer dead slots than this are not worth a compaction.
 const DEAD_MIN: usize = 1_024;

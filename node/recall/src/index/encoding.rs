@@ -11,9 +11,9 @@ use super::columns::{Also, Lists, NEVER, Row, flag};
 use super::interner::Interner;
 use super::{Document, TenantIndex, each_bit, handle_of};
 use crate::briefing::Summary;
-use waggle_encoder::passages::sentences;
 use crate::lexical::{EncodedLexicon, HashKey};
-use crate::vectors::{Components, NO_ROW};
+use waggle_encoder::passages::sentences;
+use waggle_vectors::{Components, NO_ROW};
 
 /// All of a segment but its IDs and its int8 rows.
 #[derive(Clone, Message)]

@@ -3,8 +3,8 @@
 use std::cell::RefCell;
 
 use crate::lexical::bit;
-use crate::vectors::stored::RowBuffer;
-use crate::vectors::{Query, Shortlist, Vectors};
+use waggle_vectors::stored::RowBuffer;
+use waggle_vectors::{Query, Shortlist, Vectors};
 
 use super::centring::centre;
 use super::lanes::{self, Lane};

@@ -50,8 +50,6 @@ use waggle_domain::base::id::{Item, TurnId};
 use waggle_language::text;
 
 use crate::lexical::{Lexicon, each_bit};
-use crate::vectors::stored::StoredRows;
-use crate::vectors::{NO_ROW, Vectors};
 use chains::{Chains, NO_CHAIN};
 use columns::{Also, Columns, Lists, NEVER, Row, flag};
 use conversations::Said;
@@ -61,6 +59,8 @@ pub use search::Focus;
 use segments::Segments;
 use slots::Slots;
 use terms::Words;
+use waggle_vectors::stored::StoredRows;
+use waggle_vectors::{NO_ROW, Vectors};
 
 pub use conditions::{Condition, TagFilter, tags_like_conditions};
 pub use document::Document;

@@ -14,8 +14,8 @@ use super::filter::{Compiled, Verdict};
 use super::query::Filter;
 use super::top::Top;
 use crate::lexical::bit;
-use crate::vectors::Query;
-use crate::vectors::stored::RowBuffer;
+use waggle_vectors::Query;
+use waggle_vectors::stored::RowBuffer;
 
 /// Up to so many documents all are compared; above, those that share a rare word. So a write costs about the same in a
 /// large tenant as in a small one. What is lost: near duplicates without any rare word in common, which no rule merges

@@ -1,8 +1,8 @@
 //! The vectors of a slot, whether they are in RAM or in a file.
 
 use super::{TenantIndex, each_bit};
-use crate::vectors::stored::RowBuffer;
-use crate::vectors::{NO_ROW, Query};
+use waggle_vectors::stored::RowBuffer;
+use waggle_vectors::{NO_ROW, Query};
 
 /// The dot products with a slot's whole text and with its best part, which is NaN if it has none.
 pub(super) type Dots = (f32, f32);

@@ -15,7 +15,7 @@ use super::scratch::{Scratch, with_scratches};
 use super::top::Top;
 use super::{TenantIndex, explain, meaning, ranking};
 use crate::lexical::{Collection, Weighted, bit};
-use crate::vectors::NO_ROW;
+use waggle_vectors::NO_ROW;
 
 /// What a lane found: its best, and among them the very best, whose neighbours count, first.
 pub(super) type Found = Vec<(f32, u32)>;

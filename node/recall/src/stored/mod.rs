@@ -17,8 +17,8 @@ use waggle_domain::base::id::Item;
 use crate::index::{Document, INDEX_VERSION, TenantIndex};
 use crate::lexical::HashKey;
 use crate::project::Summaries;
-pub use crate::vectors::stored::Fallback;
 use segment::{Segment, id_of, item_of};
+pub use waggle_vectors::stored::Fallback;
 
 /// A segment is built in RAM, and an erasure rewrites it whole.
 const SEGMENT_BYTES_MAX: usize = 16 << 20;

@@ -12,7 +12,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::index::{Body, Rows, TenantIndex};
 use crate::lexical::HashKey;
-use crate::vectors::stored::{CHECKSUM_BYTES, RowFile, checked_row, row_checksum};
+use waggle_vectors::stored::{CHECKSUM_BYTES, RowFile, checked_row, row_checksum};
 
 const ID_BYTES: usize = 16;
 

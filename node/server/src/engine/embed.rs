@@ -18,10 +18,10 @@ use waggle_config::runtime::fair_queue::Flow;
 use waggle_domain::base::id::{Principal, TenantId};
 use waggle_domain::cluster::meta::NodeId;
 use waggle_domain::graph::memory::{Vector, VectorDraft};
-use waggle_proto::wire::{EmbedReply, EmbedRequest};
-use waggle_recall::cache::Home;
 use waggle_encoder::folder::ModelFolder;
 use waggle_encoder::{self as encoder, DIMENSIONS, Divided, Encoder, EncoderPool, KernelChoice, Priority};
+use waggle_proto::wire::{EmbedReply, EmbedRequest};
+use waggle_recall::cache::Home;
 
 use crate::engine::EngineOptions;
 use crate::engine::peers::Peers;

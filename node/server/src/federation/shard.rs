@@ -13,11 +13,11 @@ use waggle_domain::graph::memory::Vector;
 use waggle_domain::state::command::TenantCommand;
 use waggle_domain::state::federation_rows::FederationRow;
 use waggle_domain::state::tables::typed::TenantRows;
+use waggle_encoder::passages::PASSAGES_MAX;
 use waggle_federation::inbound::{Receiver, compare};
 use waggle_federation::{Code, Directory, convert, outbound, telemetry};
 use waggle_proto::wire::federation::call::Kind;
 use waggle_proto::wire::federation::{Merge, Reply, Request, request};
-use waggle_encoder::passages::PASSAGES_MAX;
 
 use super::notices::{self, Notices};
 use super::registry::decode_policy;

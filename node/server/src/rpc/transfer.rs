@@ -13,8 +13,8 @@ use std::sync::Arc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 use waggle_domain::cluster::meta::ShardId;
-use waggle_proto::rpc::Streaming;
 use waggle_proto::rests_on;
+use waggle_proto::rpc::Streaming;
 use waggle_proto::wire::transfer_service_server::TransferService;
 use waggle_proto::wire::{
     DeleteLinkReply, DeleteLinkRequest, ExportPage, ExportRequest, FilePiece, GetReply, GetRequest, ImportPart,

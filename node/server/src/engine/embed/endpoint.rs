@@ -15,8 +15,8 @@ use tokio::sync::Semaphore;
 use waggle_config::checked::embedding::EmbeddingConfig;
 use waggle_config::identity;
 use waggle_config::runtime::clock::{Clock as _, System};
-use waggle_formats::model_api::{ApiError, ErrorKind};
 use waggle_encoder::{DIMENSIONS, Vector};
+use waggle_formats::model_api::{ApiError, ErrorKind};
 
 use super::projection::project;
 

@@ -7,11 +7,11 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use waggle_domain::cluster::meta::{NodeId, NodeState};
+use waggle_encoder::passages::PASSAGES_MAX;
+use waggle_encoder::{Divided, Vector};
 use waggle_proto::wire::embed_reply::Embedding;
 use waggle_proto::wire::embed_request::Passages;
 use waggle_proto::wire::{EmbedReply, EmbedRequest};
-use waggle_encoder::passages::PASSAGES_MAX;
-use waggle_encoder::{Divided, Vector};
 
 use crate::engine::peers::Peers;
 use crate::engine::placement_cache::PlacementCache;

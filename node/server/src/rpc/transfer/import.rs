@@ -18,8 +18,8 @@ use waggle_domain::state::import::{ConflictReason, ImportRecords, Imported, Reco
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::typed;
 use waggle_formats::redaction::{ErasedTexts, Texts};
-use waggle_proto::rpc::Streaming;
 use waggle_proto::log::{decode_erased_texts, encode_record};
+use waggle_proto::rpc::Streaming;
 use waggle_proto::wire::{self, ImportCount, ImportHead, ImportPart, ImportReply, RenamedMemory};
 
 use crate::call::{Call, Written};

@@ -14,7 +14,7 @@ const WORD_BYTES: usize = LINE / 8;
 const LEVELS: [f32; 2] = [0.38, 1.24];
 
 /// The sign bits of all rows.
-pub(super) struct Signs {
+pub(crate) struct Signs {
     bytes_per_row: usize,
     /// Group after group, byte after byte.
     bytes: Vec<Lanes>,
@@ -22,7 +22,7 @@ pub(super) struct Signs {
 
 /// For each byte of a row's signs, what its two halves add to the distance from a query: the dimensions whose sign differs, weighted
 /// by the query's level.
-pub(super) fn tables_of(components: &[i8], lines: usize) -> Vec<Tables> {
+pub(crate) fn tables_of(components: &[i8], lines: usize) -> Vec<Tables> {
     let squares: f32 = components.iter().map(|value| f32::from(*value).powi(2)).sum();
     let typical = (squares / components.len().max(1) as f32).sqrt();
     let mut all: Vec<Tables> = vec![[[0; 16]; 2]; lines * WORD_BYTES];
@@ -47,18 +47,18 @@ fn positive_bits(components: &[i8], word: usize) -> u64 {
 }
 
 impl Signs {
-    pub(super) fn new(words_per_row: usize) -> Self {
+    pub(crate) fn new(words_per_row: usize) -> Self {
         Self {
             bytes_per_row: words_per_row * WORD_BYTES,
             bytes: Vec::new(),
         }
     }
 
-    pub(super) fn write(&mut self, row: u32, components: &[i8]) {
+    pub(crate) fn write(&mut self, row: u32, components: &[i8]) {
         self.set(row, (0..).map(|word| positive_bits(components, word)));
     }
 
-    pub(super) fn set(&mut self, row: u32, signs: impl Iterator<Item = u64>) {
+    pub(crate) fn set(&mut self, row: u32, signs: impl Iterator<Item = u64>) {
         let first = row as usize / GROUP * self.bytes_per_row;
         let end = first + self.bytes_per_row;
         if self.bytes.len() < end {
@@ -71,7 +71,7 @@ impl Signs {
         }
     }
 
-    pub(super) fn of(&self, row: u32) -> impl Iterator<Item = u64> {
+    pub(crate) fn of(&self, row: u32) -> impl Iterator<Item = u64> {
         let group = &self.bytes[row as usize / GROUP * self.bytes_per_row..][..self.bytes_per_row];
         let (words, _) = group.as_chunks::<WORD_BYTES>();
         words
@@ -79,12 +79,12 @@ impl Signs {
             .map(move |word| u64::from_le_bytes(word.each_ref().map(|lanes| lanes[row as usize % GROUP])))
     }
 
-    pub(super) fn shrink(&mut self) {
+    pub(crate) fn shrink(&mut self) {
         self.bytes.shrink_to(self.bytes.len() + self.bytes.len() / 16);
     }
 
     /// Offers the wanted rows to `near`, as those of one segment. `wanted` is also asked about the padding after the last row.
-    pub(super) fn offer(&self, query: &[Tables], segment: usize, near: &mut Shortlist, wanted: impl Fn(u32) -> bool) {
+    pub(crate) fn offer(&self, query: &[Tables], segment: usize, near: &mut Shortlist, wanted: impl Fn(u32) -> bool) {
         let path = best_path();
         let groups = self.bytes.chunks_exact(self.bytes_per_row.max(1));
         for (first, group) in (0_u32..).step_by(GROUP).zip(groups) {
@@ -102,15 +102,15 @@ impl Signs {
         }
     }
 
-    pub(super) fn resident_bytes(&self) -> usize {
+    pub(crate) fn resident_bytes(&self) -> usize {
         self.bytes.capacity() * size_of::<Lanes>()
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::dot::paths;
     use super::*;
+    use crate::dot::paths;
 
     #[test]
     fn all_paths_give_the_weighted_count_of_differing_signs() {

@@ -14,18 +14,18 @@
 use super::dot::Path;
 
 /// Rows whose bytes are interleaved.
-pub(super) const GROUP: usize = 32;
+pub(crate) const GROUP: usize = 32;
 /// A byte adds at most 16 to a distance, so the sum of this many fits into a byte.
 #[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 const BYTES_PER_SUM: usize = 12;
 
 /// The same byte of each row of a group.
-pub(super) type Lanes = [u8; GROUP];
+pub(crate) type Lanes = [u8; GROUP];
 /// For the low and the high half of a byte.
-pub(super) type Tables = [[u8; 16]; 2];
+pub(crate) type Tables = [[u8; 16]; 2];
 
 #[inline]
-pub(super) fn distances(path: Path, group: &[Lanes], query: &[Tables]) -> [u16; GROUP] {
+pub(crate) fn distances(path: Path, group: &[Lanes], query: &[Tables]) -> [u16; GROUP] {
     match path {
         Path::Portable => portable(group, query),
         #[cfg(target_arch = "x86_64")]

@@ -5,23 +5,23 @@ mod dot;
 mod shortlist;
 mod sign_scan;
 mod signs;
-pub(crate) mod stored;
+pub mod stored;
 
-pub(crate) use dot::Query;
+pub use dot::Query;
 use dot::{LINE, Line};
-pub(crate) use shortlist::Shortlist;
+pub use shortlist::Shortlist;
 use signs::Signs;
 
 /// Rows of a block. A block is what the kernel is called for: small enough for the first-level cache's neighbours.
 const BLOCK_ROWS: usize = 256;
 /// A row that nobody has.
-pub(crate) const NO_ROW: u32 = u32::MAX;
+pub const NO_ROW: u32 = u32::MAX;
 /// Set in the place of a row that is in a file.
 const STORED: u32 = 1 << 31;
 
 /// Where the components of a row are.
 #[derive(Clone, Copy)]
-pub(crate) enum Components<'a> {
+pub enum Components<'a> {
     /// They are to be kept in RAM. Each byte is an `i8`.
     Resident(&'a [u8]),
     /// The row with this number of [`stored::StoredRows`].
@@ -29,7 +29,7 @@ pub(crate) enum Components<'a> {
 }
 
 /// The vectors of one model, each in a row that its slot remembers.
-pub(crate) struct Vectors {
+pub struct Vectors {
     lines_per_row: usize,
     /// All blocks but the last are full; the last one grows, so a small tenant stays small.
     blocks: Vec<Vec<Line>>,
@@ -46,7 +46,7 @@ pub(crate) struct Vectors {
 }
 
 impl Vectors {
-    pub(crate) fn new(dimensions: usize) -> Self {
+    pub fn new(dimensions: usize) -> Self {
         Self {
             lines_per_row: dimensions.div_ceil(LINE),
             blocks: Vec::new(),
@@ -60,21 +60,21 @@ impl Vectors {
         }
     }
 
-    pub(crate) fn len(&self) -> usize {
+    pub fn len(&self) -> usize {
         self.len
     }
 
     /// Rows in RAM, free ones included.
-    pub(crate) fn resident_rows(&self) -> usize {
+    pub fn resident_rows(&self) -> usize {
         self.owners.len() - self.stored
     }
 
-    pub(crate) fn words_per_row(&self) -> usize {
+    pub fn words_per_row(&self) -> usize {
         self.lines_per_row
     }
 
     /// Puts a vector into a row of its own.
-    pub(crate) fn insert(&mut self, slot: u32, components: &[i8], scale: f32) -> u32 {
+    pub fn insert(&mut self, slot: u32, components: &[i8], scale: f32) -> u32 {
         let row = match self.free.pop() {
             Some(row) => row,
             None => self.grow(),
@@ -87,7 +87,7 @@ impl Vectors {
     }
 
     /// Adds a row whose sign bits are known.
-    pub(crate) fn push(&mut self, slot: u32, signs: &[u64], scale: f32, components: Components<'_>) -> u32 {
+    pub fn push(&mut self, slot: u32, signs: &[u64], scale: f32, components: Components<'_>) -> u32 {
         let row = match components {
             Components::Resident(bytes) => {
                 let row = self.grow();
@@ -108,22 +108,22 @@ impl Vectors {
     }
 
     /// The number of a row that is in a file.
-    pub(crate) fn stored_number(&self, row: u32) -> Option<usize> {
+    pub fn stored_number(&self, row: u32) -> Option<usize> {
         self.places[row as usize]
             .checked_sub(STORED)
             .map(|number| number as usize)
     }
 
-    pub(crate) fn scale(&self, row: u32) -> f32 {
+    pub fn scale(&self, row: u32) -> f32 {
         self.scales[row as usize]
     }
 
-    pub(crate) fn signs(&self, row: u32) -> impl Iterator<Item = u64> {
+    pub fn signs(&self, row: u32) -> impl Iterator<Item = u64> {
         self.signs.of(row)
     }
 
     /// The components of a resident row, padded to whole lines.
-    pub(crate) fn bytes(&self, row: u32) -> impl Iterator<Item = u8> {
+    pub fn bytes(&self, row: u32) -> impl Iterator<Item = u8> {
         self.lines(row as usize)
             .iter()
             .flat_map(Line::components)
@@ -131,7 +131,7 @@ impl Vectors {
     }
 
     /// Overwrites a row at once: what is erased must not lie about.
-    pub(crate) fn remove(&mut self, row: u32) {
+    pub fn remove(&mut self, row: u32) {
         self.write(row, &[]);
         self.owners[row as usize] = NO_ROW;
         self.scales[row as usize] = 0.0;
@@ -171,7 +171,7 @@ impl Vectors {
     }
 
     /// Gives back most of the spare room.
-    pub(crate) fn shrink(&mut self) {
+    pub fn shrink(&mut self) {
         let rows = self.owners.len() + self.owners.len() / 16;
         self.owners.shrink_to(rows);
         self.scales.shrink_to(rows);
@@ -180,12 +180,12 @@ impl Vectors {
     }
 
     /// Prepares a query; its components beyond the dimensions of the rows are ignored.
-    pub(crate) fn query(&self, components: &[i8], scale: f32) -> Query {
+    pub fn query(&self, components: &[i8], scale: f32) -> Query {
         Query::new(components, scale, self.lines_per_row)
     }
 
     /// Calls `found` with slot and cosine of each resident row whose owner `wanted` names.
-    pub(crate) fn scan(&self, query: &Query, wanted: impl Fn(u32) -> bool, mut found: impl FnMut(u32, f32)) {
+    pub fn scan(&self, query: &Query, wanted: impl Fn(u32) -> bool, mut found: impl FnMut(u32, f32)) {
         if self.stored > 0 {
             let rows = (0..)
                 .zip(&self.owners)
@@ -215,7 +215,7 @@ impl Vectors {
 
     /// Calls `found` with slot and cosine of each of these resident rows; rows that nobody has are left out.
     /// Costs what these rows cost, whatever the number of all.
-    pub(crate) fn compare(&self, query: &Query, rows: &[u32], mut found: impl FnMut(u32, f32)) {
+    pub fn compare(&self, query: &Query, rows: &[u32], mut found: impl FnMut(u32, f32)) {
         for rows in rows.chunks(BLOCK_ROWS) {
             self.prefetch(rows);
             for row in rows {
@@ -228,7 +228,7 @@ impl Vectors {
     }
 
     /// Offers the rows whose owner `wanted` names to a shortlist, by their sign bits.
-    pub(crate) fn offer(&self, query: &Query, segment: usize, near: &mut Shortlist, wanted: impl Fn(u32) -> bool) {
+    pub fn offer(&self, query: &Query, segment: usize, near: &mut Shortlist, wanted: impl Fn(u32) -> bool) {
         let is_wanted = |row: u32| {
             let owner = self.owners.get(row as usize);
             owner.is_some_and(|owner| *owner != NO_ROW && wanted(*owner))
@@ -236,12 +236,12 @@ impl Vectors {
         self.signs.offer(&query.signs, segment, near, is_wanted);
     }
 
-    pub(crate) fn owners_of(&self, rows: Vec<u32>) -> Vec<u32> {
+    pub fn owners_of(&self, rows: Vec<u32>) -> Vec<u32> {
         rows.into_iter().map(|row| self.owners[row as usize]).collect()
     }
 
     /// Reads scattered rows into the cache. In a loop this short, their cache misses overlap.
-    pub(crate) fn prefetch(&self, rows: &[u32]) {
+    pub fn prefetch(&self, rows: &[u32]) {
         let mut bits = 0;
         for row in rows.iter().map(|row| *row as usize) {
             bits |= self.scales[row].to_bits();
@@ -254,12 +254,12 @@ impl Vectors {
     }
 
     /// The cosine of a resident row that has an owner.
-    pub(crate) fn cosine(&self, query: &Query, row: u32) -> f32 {
+    pub fn cosine(&self, query: &Query, row: u32) -> f32 {
         query.dot(self.lines(row as usize)) as f32 * (self.scales[row as usize] * query.scale())
     }
 
     /// Adds a resident row that has an owner to `sum`.
-    pub(crate) fn add_to(&self, row: u32, sum: &mut [f32]) {
+    pub fn add_to(&self, row: u32, sum: &mut [f32]) {
         let scale = self.scales[row as usize];
         for (line, sum) in self.lines(row as usize).iter().zip(sum.chunks_mut(LINE)) {
             for (sum, component) in sum.iter_mut().zip(line.components()) {
@@ -286,7 +286,7 @@ impl Vectors {
     }
 
     /// The same rows for the slots that `renumber` keeps; `moved` hears of each new row.
-    pub(crate) fn compacted(&self, renumber: impl Fn(u32) -> Option<u32>, mut moved: impl FnMut(u32, u32)) -> Self {
+    pub fn compacted(&self, renumber: impl Fn(u32) -> Option<u32>, mut moved: impl FnMut(u32, u32)) -> Self {
         let mut kept = Self::new(self.lines_per_row * LINE);
         for (row, owner) in (0..).zip(&self.owners) {
             let Some(slot) = (*owner != NO_ROW).then_some(*owner).and_then(&renumber) else {
@@ -301,7 +301,7 @@ impl Vectors {
         kept
     }
 
-    pub(crate) fn resident_bytes(&self) -> usize {
+    pub fn resident_bytes(&self) -> usize {
         self.blocks.iter().map(|block| block.capacity() * LINE).sum::<usize>()
             + self.owners.capacity() * 4
             + self.scales.capacity() * 4

@@ -9,7 +9,7 @@ use waggle_domain::base::id::Item;
 use waggle_domain::graph::memory::Vector;
 use xxhash_rust::xxh3::xxh3_64;
 
-pub(crate) const CHECKSUM_BYTES: usize = 8;
+pub const CHECKSUM_BYTES: usize = 8;
 /// Rows that a sequential reader takes at once.
 const READ_AHEAD_MAX: usize = 256;
 
@@ -17,62 +17,62 @@ const READ_AHEAD_MAX: usize = 256;
 pub type Fallback = Arc<dyn Fn(Item) -> Option<Vector> + Send + Sync>;
 
 /// It also covers the file's ID and the row's position, so that a misplaced row fails.
-pub(crate) fn row_checksum(file_id: u64, position: usize, components: &[u8]) -> [u8; CHECKSUM_BYTES] {
+pub fn row_checksum(file_id: u64, position: usize, components: &[u8]) -> [u8; CHECKSUM_BYTES] {
     (xxh3_64(components) ^ file_id.wrapping_add(position as u64)).to_le_bytes()
 }
 
 /// The components of a row as it is stored, if they are intact.
-pub(crate) fn checked_row(file_id: u64, position: usize, stored: &[u8]) -> Option<&[u8]> {
+pub fn checked_row(file_id: u64, position: usize, stored: &[u8]) -> Option<&[u8]> {
     let (components, checksum) = stored.split_last_chunk()?;
     (row_checksum(file_id, position, components) == *checksum).then_some(components)
 }
 
 /// The rows of one segment.
-pub(crate) struct RowFile {
-    pub(crate) file: File,
-    pub(crate) id: u64,
+pub struct RowFile {
+    pub file: File,
+    pub id: u64,
     /// Where its rows begin.
-    pub(crate) offset: u64,
-    pub(crate) rows: usize,
+    pub offset: u64,
+    pub rows: usize,
 }
 
 /// The rows of all of an index's files, numbered through.
 #[derive(Default)]
-pub(crate) struct StoredRows {
+pub struct StoredRows {
     /// Each with the number of its first row.
     files: Vec<(usize, RowFile)>,
-    pub(crate) fallback: Option<Fallback>,
-    pub(crate) is_damaged: AtomicBool,
+    pub fallback: Option<Fallback>,
+    pub is_damaged: AtomicBool,
 }
 
 /// What one search has last read.
 #[derive(Default)]
-pub(crate) struct RowBuffer {
+pub struct RowBuffer {
     /// The file's ID, and the position of the first row.
     from: Option<(u64, usize)>,
     bytes: Vec<u8>,
 }
 
 impl StoredRows {
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.files.is_empty()
     }
 
     /// Returns the number of its first row.
-    pub(crate) fn add(&mut self, file: RowFile) -> usize {
+    pub fn add(&mut self, file: RowFile) -> usize {
         let first = self.files.last().map_or(0, |(first, last)| first + last.rows);
         self.files.push((first, file));
         first
     }
 
     /// The bytes of such a file stay on the disk until it is closed.
-    pub(crate) fn has_deleted_file(&self) -> bool {
+    pub fn has_deleted_file(&self) -> bool {
         let is_named = |file: &File| file.metadata().is_ok_and(|metadata| metadata.nlink() > 0);
         !self.files.iter().all(|(_, rows)| is_named(&rows.file))
     }
 
     /// The first `count` rows of an item, whose first row has this number. None if it has lost its vector meanwhile.
-    pub(crate) fn read<'a>(
+    pub fn read<'a>(
         &self,
         item: Item,
         (number, count): (usize, usize),

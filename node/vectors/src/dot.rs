@@ -16,18 +16,18 @@ use super::sign_scan::Tables;
 use super::signs::tables_of;
 
 /// Bytes of a line: one cache line, one wide register.
-pub(super) const LINE: usize = 64;
+pub(crate) const LINE: usize = 64;
 
 /// One line of a row.
 #[derive(Clone, Copy)]
 #[repr(C, align(64))]
-pub(super) struct Line([u8; LINE]);
+pub(crate) struct Line([u8; LINE]);
 
 impl Line {
-    pub(super) const ZERO: Self = Self([128; LINE]);
+    pub(crate) const ZERO: Self = Self([128; LINE]);
 
     /// The first components of a slice; what it lacks is 0.
-    pub(super) fn of(components: &[i8]) -> Self {
+    pub(crate) fn of(components: &[i8]) -> Self {
         let mut line = Self::ZERO;
         for (byte, component) in line.0.iter_mut().zip(components) {
             *byte = (*component as u8) ^ 0x80;
@@ -36,7 +36,7 @@ impl Line {
     }
 
     /// The same of components as a file has them.
-    pub(super) fn of_bytes(components: &[u8]) -> Self {
+    pub(crate) fn of_bytes(components: &[u8]) -> Self {
         let mut line = Self::ZERO;
         for (byte, component) in line.0.iter_mut().zip(components) {
             *byte = component ^ 0x80;
@@ -44,11 +44,11 @@ impl Line {
         line
     }
 
-    pub(super) fn first_byte(&self) -> u8 {
+    pub(crate) fn first_byte(&self) -> u8 {
         self.0[0]
     }
 
-    pub(super) fn components(&self) -> [i8; LINE] {
+    pub(crate) fn components(&self) -> [i8; LINE] {
         self.0.map(|byte| (byte ^ 0x80) as i8)
     }
 }
@@ -58,7 +58,7 @@ impl Line {
 struct Signed([i8; LINE]);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Path {
+pub(crate) enum Path {
     Portable,
     #[cfg(target_arch = "x86_64")]
     Avx2,
@@ -69,7 +69,7 @@ pub(super) enum Path {
 }
 
 /// Those that this processor has, the best last.
-pub(super) fn paths() -> impl DoubleEndedIterator<Item = Path> {
+pub(crate) fn paths() -> impl DoubleEndedIterator<Item = Path> {
     let all = [
         (Path::Portable, true),
         #[cfg(target_arch = "x86_64")]
@@ -85,22 +85,22 @@ pub(super) fn paths() -> impl DoubleEndedIterator<Item = Path> {
     all.into_iter().filter_map(|(path, is_there)| is_there.then_some(path))
 }
 
-pub(super) fn best_path() -> Path {
+pub(crate) fn best_path() -> Path {
     paths().next_back().unwrap_or(Path::Portable)
 }
 
 /// A query in the layout of the rows.
-pub(crate) struct Query {
+pub struct Query {
     lines: Vec<Signed>,
     scale: f32,
     /// What the shift of the rows adds to every sum.
     excess: i32,
     path: Path,
-    pub(super) signs: Vec<Tables>,
+    pub(crate) signs: Vec<Tables>,
 }
 
 impl Query {
-    pub(super) fn new(components: &[i8], scale: f32, lines: usize) -> Self {
+    pub(crate) fn new(components: &[i8], scale: f32, lines: usize) -> Self {
         let mut laid_out = vec![Signed([0; LINE]); lines];
         for (line, part) in laid_out.iter_mut().zip(components.chunks(LINE)) {
             for (into, from) in line.0.iter_mut().zip(part) {
@@ -121,12 +121,12 @@ impl Query {
         }
     }
 
-    pub(super) fn scale(&self) -> f32 {
+    pub(crate) fn scale(&self) -> f32 {
         self.scale
     }
 
     /// The cosine with a row as a file has it.
-    pub(crate) fn cosine_of(&self, components: &[u8], scale: f32) -> f32 {
+    pub fn cosine_of(&self, components: &[u8], scale: f32) -> f32 {
         /// Those of every supported model.
         const LINES: usize = 6;
         let mut sum = 0;
@@ -141,7 +141,7 @@ impl Query {
     }
 
     /// Appends the sum of each of `rows` of a block to `dots`.
-    pub(super) fn dots(&self, block: &[Line], rows: &[u32], dots: &mut Vec<i32>) {
+    pub(crate) fn dots(&self, block: &[Line], rows: &[u32], dots: &mut Vec<i32>) {
         let per_row = self.lines.len();
         dots.extend(
             rows.iter()
@@ -150,7 +150,7 @@ impl Query {
     }
 
     #[inline]
-    pub(super) fn dot(&self, row: &[Line]) -> i32 {
+    pub(crate) fn dot(&self, row: &[Line]) -> i32 {
         shifted_dot(self.path, row, &self.lines) - self.excess
     }
 }
@@ -212,7 +212,7 @@ mod x86 {
     use super::{Line, Signed};
 
     #[target_feature(enable = "avx512f,avx512vnni")]
-    pub(super) fn vnni(row: &[Line], query: &[Signed]) -> i32 {
+    pub(crate) fn vnni(row: &[Line], query: &[Signed]) -> i32 {
         let mut sums = [_mm512_setzero_si512(); 2];
         for (index, (a, b)) in row.iter().zip(query).enumerate() {
             // SAFETY: both are 64 bytes long and aligned to 64.
@@ -228,7 +228,7 @@ mod x86 {
     }
 
     #[target_feature(enable = "avx2")]
-    pub(super) fn avx2(row: &[Line], query: &[Signed]) -> i32 {
+    pub(crate) fn avx2(row: &[Line], query: &[Signed]) -> i32 {
         let mut sums = [_mm256_setzero_si256(); 4];
         for (a, b) in row.iter().zip(query) {
             for (quarter, sum) in sums.iter_mut().enumerate() {

@@ -2,17 +2,17 @@
 
 /// Keeps the `count` rows with the smallest keys. All that tie with the last stay too, so that the result depends neither on the order
 /// of rows nor on their division into segments.
-pub(crate) struct Shortlist {
+pub struct Shortlist {
     count: usize,
     /// Each key with its segment and row.
     kept: Vec<(u32, (usize, u32))>,
     /// No larger key can be among the result.
-    pub(super) bar: u32,
+    pub(crate) bar: u32,
     cut_at: usize,
 }
 
 impl Shortlist {
-    pub(crate) fn new(count: usize) -> Self {
+    pub fn new(count: usize) -> Self {
         let count = count.max(1);
         Self {
             count,
@@ -22,7 +22,7 @@ impl Shortlist {
         }
     }
 
-    pub(super) fn offer(&mut self, key: u32, row: (usize, u32)) {
+    pub(crate) fn offer(&mut self, key: u32, row: (usize, u32)) {
         if key <= self.bar {
             self.kept.push((key, row));
             if self.kept.len() >= self.cut_at {
@@ -44,7 +44,7 @@ impl Shortlist {
     }
 
     /// The rows of each of so many segments, ascending.
-    pub(crate) fn finish(mut self, segments: usize) -> Vec<Vec<u32>> {
+    pub fn finish(mut self, segments: usize) -> Vec<Vec<u32>> {
         self.cut();
         self.kept.sort_unstable_by_key(|(_, row)| *row);
         let mut rows = vec![Vec::new(); segments];

@@ -1,4 +1,6 @@
 //! Encryption of temporary files with AES-256-CTR. It keeps their content off the disk; it does not authenticate it.
+//!
+//! The cipher is generic, so it is compiled in the crate that calls it. This small crate is optimised in every profile.
 
 use std::fmt;
 use std::io::{self, Read, Seek, SeekFrom};
