@@ -13,6 +13,7 @@ use futures::future::BoxFuture;
 use http::Response;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
+use waggle_cache::{Cache, Expiry};
 use waggle_config::checked::access::OidcConfig;
 use waggle_formats::mcp::RESEARCH_PATH;
 use waggle_proto::wire::PolicyRequest;
@@ -120,11 +121,8 @@ impl Gateway {
             rates: RateLimits::new(&options.limits, options.limits_for_all),
             limits: options.limits,
             sharing: crate::sharing::SharingCache::new(),
-            counting_keys: moka::sync::Cache::new(1_024),
-            key_room: moka::sync::Cache::builder()
-                .max_capacity(1_024)
-                .time_to_live(Duration::from_secs(60))
-                .build(),
+            counting_keys: Cache::new(1_024, Expiry::Never),
+            key_room: Cache::new(1_024, Expiry::Live(Duration::from_secs(60))),
             unknown_callers: Semaphore::new(UNKNOWN_CALLERS_MAX),
             cursors: Cursors::new(options.cluster_secret.bytes()),
             read_points: ReadPoints::new(options.cluster_secret.bytes()),

@@ -16,9 +16,9 @@ pub(crate) mod token_error;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use moka::sync::Cache;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
+use waggle_cache::{Cache, Expiry};
 use waggle_config::checked::access::OidcConfig;
 use waggle_config::limits::KEYS_CACHED_MAX;
 use waggle_config::runtime::clock::Clock;
@@ -397,10 +397,7 @@ impl Auth {
 }
 
 fn kept_for<T: Clone + Send + Sync + 'static>(time: Duration) -> Cache<String, T> {
-    Cache::builder()
-        .max_capacity(KEYS_CACHED_MAX as u64)
-        .time_to_live(time)
-        .build()
+    Cache::new(KEYS_CACHED_MAX as u64, Expiry::Live(time))
 }
 
 fn removed() -> Fault {

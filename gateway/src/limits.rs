@@ -10,10 +10,10 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::Duration;
 
-use moka::sync::Cache;
 use parking_lot::Mutex;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
+use waggle_cache::{Cache, Expiry};
 use waggle_config::limits::{CallLimits, KEYS_CACHED_MAX};
 use waggle_domain::base::id::TenantId;
 
@@ -83,10 +83,7 @@ impl RateLimits {
         let at_least_one = |value: u32| NonZeroU32::new(value).unwrap_or(NonZeroU32::MIN);
         Self {
             // A key that is forgotten starts again with a full allowance, which it would have after a minute anyway.
-            keys: Cache::builder()
-                .max_capacity(KEYS_CACHED_MAX as u64)
-                .time_to_idle(Duration::from_secs(600))
-                .build(),
+            keys: Cache::new(KEYS_CACHED_MAX as u64, Expiry::Idle(Duration::from_secs(600))),
             reads: at_least_one(reads),
             writes: at_least_one(writes),
             concurrent,
@@ -96,7 +93,7 @@ impl RateLimits {
     }
 
     fn state(&self, caller: &Caller) -> Arc<KeyState> {
-        self.keys.get_with_by_ref(caller.key_id.as_str(), || {
+        self.keys.get_with(caller.key_id.clone(), || {
             Arc::new(KeyState {
                 tenant: caller.tenant.clone(),
                 reads: Mutex::new(Bucket::new(self.reads, Instant::now())),

@@ -29,9 +29,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http::request::Parts;
-use moka::sync::Cache;
 use parking_lot::Mutex;
 use tokio_util::task::TaskTracker;
+use waggle_cache::{Cache, Expiry};
 use waggle_config::checked::sign_in::SignInConfig;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::KeyScopes;
@@ -95,10 +95,7 @@ fn cache<K: Eq + std::hash::Hash + Send + Sync + 'static, V: Clone + Send + Sync
     entries: u64,
     seconds: u64,
 ) -> Cache<K, V> {
-    Cache::builder()
-        .max_capacity(entries)
-        .time_to_live(Duration::from_secs(seconds))
-        .build()
+    Cache::new(entries, Expiry::Live(Duration::from_secs(seconds)))
 }
 
 /// The gateway's URL, if it signs people in there. That needs HTTPS beyond loopback.

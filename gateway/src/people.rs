@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use moka::sync::Cache;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
+use waggle_cache::{Cache, Expiry};
 use waggle_config::limits::KEYS_CACHED_MAX;
 use waggle_config::runtime::clock::Clock;
 use waggle_domain::base::id::{Principal, TenantId};
@@ -50,10 +50,7 @@ pub(crate) struct People {
 
 impl People {
     pub(crate) fn new(cluster: Arc<Cluster>, clock: Arc<dyn Clock>) -> Self {
-        let owners = Cache::builder()
-            .max_capacity(KEYS_CACHED_MAX as u64)
-            .time_to_live(KEPT)
-            .build();
+        let owners = Cache::new(KEYS_CACHED_MAX as u64, Expiry::Live(KEPT));
         Self {
             cluster,
             clock,

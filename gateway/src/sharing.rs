@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use moka::sync::Cache;
 use serde::{Deserialize, Serialize};
+use waggle_cache::{Cache, Expiry};
 use waggle_config::limits::KEYS_CACHED_MAX;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::scope::name_key;
@@ -89,15 +89,9 @@ pub(crate) struct SharingCache {
 impl SharingCache {
     pub(crate) fn new() -> Self {
         Self {
-            tenants: Cache::new(KEYS_CACHED_MAX as u64),
-            unlisted: Cache::builder()
-                .max_capacity(KEYS_CACHED_MAX as u64)
-                .time_to_live(UNLISTED_KEPT)
-                .build(),
-            end_users: Cache::builder()
-                .max_capacity(KEYS_CACHED_MAX as u64)
-                .time_to_live(SPELLING_KEPT)
-                .build(),
+            tenants: Cache::new(KEYS_CACHED_MAX as u64, Expiry::Never),
+            unlisted: Cache::new(KEYS_CACHED_MAX as u64, Expiry::Live(UNLISTED_KEPT)),
+            end_users: Cache::new(KEYS_CACHED_MAX as u64, Expiry::Live(SPELLING_KEPT)),
         }
     }
 

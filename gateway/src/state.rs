@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 use metrics_exporter_prometheus::PrometheusHandle;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
+use waggle_cache::Cache;
 use waggle_config::limits::CallLimits;
 use waggle_config::runtime::clock::Clock;
 
@@ -37,9 +38,9 @@ pub(crate) struct App {
     pub(crate) uses: Uses,
     pub(crate) sharing: crate::sharing::SharingCache,
     /// By tenant, how many keys may be created without counting them again.
-    pub(crate) key_room: moka::sync::Cache<String, Arc<std::sync::atomic::AtomicUsize>>,
+    pub(crate) key_room: Cache<String, Arc<std::sync::atomic::AtomicUsize>>,
     /// By tenant, held while its keys are counted, so that concurrent calls share one count.
-    pub(crate) counting_keys: moka::sync::Cache<String, Arc<tokio::sync::Mutex<()>>>,
+    pub(crate) counting_keys: Cache<String, Arc<tokio::sync::Mutex<()>>>,
     pub(crate) audit: Recorder,
     pub(crate) audit_key: AuditKey,
     pub(crate) hooks: Arc<Hooks>,

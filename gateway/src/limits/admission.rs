@@ -6,10 +6,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use moka::sync::Cache;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
+use waggle_cache::{Cache, Expiry};
 use waggle_config::limits::KEYS_CACHED_MAX;
 
 use crate::fault::Fault;
@@ -59,10 +59,7 @@ impl Admission {
     pub(super) fn new(calls_per_key: usize) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         Self {
-            tenants: Cache::builder()
-                .max_capacity(KEYS_CACHED_MAX as u64)
-                .time_to_idle(Duration::from_secs(600))
-                .build(),
+            tenants: Cache::new(KEYS_CACHED_MAX as u64, Expiry::Idle(Duration::from_secs(600))),
             in_flight_max: calls_per_key.saturating_mul(KEYS_PER_TENANT).max(IN_FLIGHT_MIN),
             throttled_max: cores.clamp(THROTTLED_CALLS_MIN, THROTTLED_CALLS_MAX),
             latest: Mutex::default(),
@@ -82,7 +79,7 @@ impl Admission {
 
     pub(super) async fn enter(&self, tenant: &str, now: Instant) -> Result<Admitted, Fault> {
         let is_shared = self.note_call(tenant, now);
-        let state = self.tenants.get_with_by_ref(tenant, || {
+        let state = self.tenants.get_with(tenant.to_owned(), || {
             Arc::new(TenantState {
                 in_flight: Arc::new(Semaphore::new(self.in_flight_max)),
                 throttled: Arc::new(Semaphore::new(self.throttled_max)),

@@ -45,7 +45,7 @@ pub(crate) async fn share_rates(rates: &RateLimits, cluster: &Cluster, stop: &Ca
 
 fn take_reports(rates: &RateLimits) -> BTreeMap<TenantId, Vec<Report>> {
     let mut all: BTreeMap<TenantId, Vec<Report>> = BTreeMap::new();
-    for (key_id, state) in rates.keys.iter() {
+    for (key_id, state) in rates.keys.entries() {
         for (cost, prefix) in [(Cost::Read, "read"), (Cost::Write, "write")] {
             let Some(time) = state.bucket(cost).lock().take_report() else {
                 continue;

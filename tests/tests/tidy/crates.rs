@@ -14,6 +14,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("waggle-language", &["waggle-domain"]),
     ("waggle-proto", &["waggle-domain", "waggle-compress"]),
     ("waggle-config", &["waggle-domain"]),
+    ("waggle-cache", &[]),
     ("waggle-cipher", &[]),
     ("waggle-compress", &[]),
     ("waggle-vectors", &["waggle-domain"]),
@@ -32,6 +33,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "waggle-recall",
         &[
+            "waggle-cache",
             "waggle-language",
             "waggle-domain",
             "waggle-config",
@@ -42,6 +44,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "waggle-store",
         &[
+            "waggle-cache",
             "waggle-domain",
             "waggle-proto",
             "waggle-config",
@@ -62,6 +65,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "waggle-node",
         &[
+            "waggle-cache",
             "waggle-language",
             "waggle-domain",
             "waggle-proto",
@@ -80,6 +84,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "waggle-gateway",
         &[
+            "waggle-cache",
             "waggle-cipher",
             "waggle-language",
             "waggle-domain",
@@ -170,6 +175,7 @@ const FOR_TESTS: &[(&str, &str)] = &[
 
 /// Libraries that only some of our crates may name, so that each can be replaced in one place.
 const KEPT: &[(&str, &[&str])] = &[
+    ("moka", &["waggle-cache"]),
     ("rocksdb", &["waggle-store"]),
     ("openraft", &["waggle-shard", "waggle-store"]),
     ("quinn", &["waggle-federation"]),

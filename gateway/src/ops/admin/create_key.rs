@@ -323,7 +323,7 @@ async fn check_key_count(cx: &Context<'_>, tenant: &str) -> Result<(), Fault> {
     if has_room() {
         return Ok(());
     }
-    let lock = cx.app.counting_keys.get_with_by_ref(tenant, Arc::default);
+    let lock = cx.app.counting_keys.get_with(tenant.to_owned(), Arc::default);
     let _counting = lock.lock().await;
     if has_room() {
         return Ok(());

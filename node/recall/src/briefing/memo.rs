@@ -5,7 +5,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::ops::Range;
 use std::sync::{Arc, LazyLock};
 
-use moka::sync::Cache;
+use waggle_cache::{Cache, Expiry};
 use waggle_domain::base::id::Item;
 use waggle_domain::base::kind::Role;
 use waggle_domain::graph::memory::Memory;
@@ -29,14 +29,14 @@ const WORDS_DURABILITY_MIN: f32 = 0.03;
 /// An item, and a hash of its tenant and text.
 type Key = (Item, u64);
 
-static SENTENCES: LazyLock<Cache<Key, Arc<[Range<usize>]>>> = LazyLock::new(|| Cache::new(ENTRIES_MAX));
-static RATINGS: LazyLock<Cache<Key, Rating>> = LazyLock::new(|| Cache::new(ENTRIES_MAX));
+static SENTENCES: LazyLock<Cache<Key, Arc<[Range<usize>]>>> = LazyLock::new(|| Cache::new(ENTRIES_MAX, Expiry::Never));
+static RATINGS: LazyLock<Cache<Key, Rating>> = LazyLock::new(|| Cache::new(ENTRIES_MAX, Expiry::Never));
 static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
-static REPLIES: LazyLock<Cache<Key, Option<Reply>>> = LazyLock::new(|| Cache::new(ENTRIES_MAX));
+static REPLIES: LazyLock<Cache<Key, Option<Reply>>> = LazyLock::new(|| Cache::new(ENTRIES_MAX, Expiry::Never));
 
 /// The commands of an activity, as hashes.
 pub(super) fn attempts(rows: TenantRows<'_>, turn: IndexedTurn) -> Option<Arc<[Attempt]>> {
-    static ATTEMPTS: LazyLock<Cache<Key, Arc<[Attempt]>>> = LazyLock::new(|| Cache::new(ENTRIES_MAX));
+    static ATTEMPTS: LazyLock<Cache<Key, Arc<[Attempt]>>> = LazyLock::new(|| Cache::new(ENTRIES_MAX, Expiry::Never));
     cached(&ATTEMPTS, turn, || {
         Some(Attempt::all_of(&read(rows, turn)?.text).into())
     })

@@ -13,6 +13,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use waggle_cache::{Cache, Expiry};
 use waggle_config::limits::ENCODER_QUEUE_MAX;
 use waggle_config::runtime::fair_queue::Flow;
 use waggle_domain::base::id::{Principal, TenantId};
@@ -62,8 +63,8 @@ pub(crate) struct Embedder {
     awaiting: Arc<AtomicU64>,
     /// Tenants with turns that lack their sentence vectors, as loading an index found them.
     pub(crate) without_sentences: Arc<Mutex<BTreeSet<Home>>>,
-    cache: moka::sync::Cache<blake3::Hash, Vector>,
-    quotes: moka::sync::Cache<blake3::Hash, Vector>,
+    cache: Cache<blake3::Hash, Vector>,
+    quotes: Cache<blake3::Hash, Vector>,
     offload: Arc<OnceLock<Offload>>,
     /// Texts that wait for the local encoder or are in it.
     in_flight: Arc<AtomicUsize>,
@@ -138,14 +139,8 @@ impl Embedder {
             wait_max,
             awaiting: Arc::default(),
             without_sentences: Arc::default(),
-            cache: moka::sync::Cache::builder()
-                .max_capacity(CACHED_MAX)
-                .time_to_live(CACHED_FOR)
-                .build(),
-            quotes: moka::sync::Cache::builder()
-                .max_capacity(CACHED_MAX)
-                .time_to_idle(QUOTES_CACHED_FOR)
-                .build(),
+            cache: Cache::new(CACHED_MAX, Expiry::Live(CACHED_FOR)),
+            quotes: Cache::new(CACHED_MAX, Expiry::Idle(QUOTES_CACHED_FOR)),
             offload: Arc::default(),
             in_flight: Arc::default(),
         }
@@ -385,7 +380,7 @@ impl Embedder {
 
     pub(crate) fn forget_quotes(&self) {
         self.quotes.invalidate_all();
-        self.quotes.run_pending_tasks();
+        self.quotes.free_invalidated();
     }
 
     fn draft(&self, vector: Option<encoder::Vector>) -> VectorDraft {

@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use moka::sync::Cache;
-
+use waggle_cache::{Cache, Expiry};
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::governance::audit::{Activity, Audit, Chain, Step};
@@ -26,7 +25,7 @@ pub(crate) struct RecentMatchers(Cache<(TenantId, u64), Arc<Matcher>>);
 
 impl Default for RecentMatchers {
     fn default() -> Self {
-        Self(Cache::new(MATCHERS_MAX))
+        Self(Cache::new(MATCHERS_MAX, Expiry::Never))
     }
 }
 

@@ -6,7 +6,7 @@ pub(super) mod remove;
 
 use std::sync::Arc;
 
-use moka::sync::Cache;
+use waggle_cache::Cache;
 use waggle_documents::Guards;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::governance::permissions::Right;
@@ -28,8 +28,8 @@ pub(crate) struct RecentGuards(Cache<(TenantId, String), Arc<Guards>>);
 
 impl Default for RecentGuards {
     fn default() -> Self {
-        let weight = |_: &(TenantId, String), guards: &Arc<Guards>| u32::try_from(guards.bytes()).unwrap_or(u32::MAX);
-        Self(Cache::builder().weigher(weight).max_capacity(GUARDS_BYTES_MAX).build())
+        let weight = |guards: &Arc<Guards>| u32::try_from(guards.bytes()).unwrap_or(u32::MAX);
+        Self(Cache::weighted(GUARDS_BYTES_MAX, weight))
     }
 }
 

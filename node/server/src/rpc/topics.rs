@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use waggle_cache::{Cache, Expiry};
 use waggle_domain::base::id::{MemoryId, TenantId};
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::owner::{PersonId, person_of};
@@ -53,13 +54,13 @@ struct Asked {
 
 /// Answers of this node, the most recently used ones.
 pub(crate) struct TopicCache {
-    answers: moka::sync::Cache<Asked, Arc<TopicsReply>>,
+    answers: Cache<Asked, Arc<TopicsReply>>,
 }
 
 impl TopicCache {
     pub(crate) fn new() -> Self {
         Self {
-            answers: moka::sync::Cache::new(KEPT_MAX),
+            answers: Cache::new(KEPT_MAX, Expiry::Never),
         }
     }
 }
@@ -130,8 +131,7 @@ pub(super) async fn handle(
                 rows.permitted(Some(&shared), |rows| found(engine, shard, rows, &scope).map(Arc::new))
             })
         };
-        let answer = cache.answers.try_get_with(asked, make);
-        let answer = answer.map_err(|error: Arc<CallError>| CallError::clone(&error))?;
+        let answer = cache.answers.try_get_with(asked, make)?;
         let mut reply = TopicsReply::clone(&answer);
         reply.topics.truncate(shown);
         Ok(reply)

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use moka::sync::Cache;
+use waggle_cache::Cache;
 use waggle_domain::governance::policy::{Policies, Policy};
 use waggle_domain::governance::projects::PolicyView;
 use waggle_domain::state::tables::{Key, Row, ShardKey};
@@ -30,11 +30,11 @@ pub(crate) struct PolicyCache(Cache<Vec<u8>, Arc<Decoded>>);
 
 impl Default for PolicyCache {
     fn default() -> Self {
-        let weight = |_: &Vec<u8>, decoded: &Arc<Decoded>| {
+        let weight = |decoded: &Arc<Decoded>| {
             let stored: usize = decoded.rows.iter().map(Vec::len).sum();
             u32::try_from(ENTRY_OVERHEAD_BYTES + stored * DECODED_PER_STORED_BYTE).unwrap_or(u32::MAX)
         };
-        Self(Cache::builder().weigher(weight).max_capacity(CACHE_BYTES_MAX).build())
+        Self(Cache::weighted(CACHE_BYTES_MAX, weight))
     }
 }
 
