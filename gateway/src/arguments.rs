@@ -9,6 +9,7 @@ mod types;
 mod validate;
 
 use serde_json::{Map, Value};
+use waggle_domain::base::order::Order as _;
 use waggle_formats::check::canonical_metadata;
 use xxhash_rust::xxh3::Xxh3;
 
@@ -28,7 +29,7 @@ pub(crate) fn fingerprint(operation: &str, fields: &[Field], arguments: &Argumen
         !field.is_some_and(|field| field.positions_page || field.is_secret || field.is_default(value))
     };
     let mut counted: Vec<_> = arguments.iter().filter(|(name, value)| counts(name, value)).collect();
-    counted.sort_by_key(|(name, _)| *name);
+    counted.order_by_key(|(name, _)| *name);
     let mut hasher = Xxh3::new();
     hasher.update(operation.as_bytes());
     for (name, value) in counted {

@@ -13,6 +13,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use waggle_config::certificates::HttpsStatus;
 use waggle_config::checked::BackupChoice;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::{NodeId, NodeState, ShardId};
 use waggle_proto::wire;
@@ -224,7 +225,7 @@ pub(crate) fn of(app: &App, statuses: &Statuses) -> Vec<Condition> {
         });
     }
     causes::mark(&mut all);
-    all.sort_by_key(|condition| condition.severity);
+    all.order_by_key(|condition| condition.severity);
     all
 }
 

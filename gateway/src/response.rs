@@ -12,6 +12,7 @@ use std::marker::PhantomData;
 
 use serde::Serialize;
 use serde_json::{Map, Value, json};
+use waggle_domain::base::order::Order as _;
 use waggle_language::passage::PassageFinder;
 use waggle_proto::wire;
 
@@ -387,7 +388,7 @@ impl Needs {
 fn sorted(items: &[Item]) -> Cow<'_, [Item]> {
     let mut items = Cow::Borrowed(items);
     if !items.is_sorted_by_key(|item| item.sort_key) {
-        items.to_mut().sort_by_key(|item| item.sort_key);
+        items.to_mut().order_by_key(|item| item.sort_key);
     }
     items
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use waggle_config::checked::BackupChoice;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::time::Millis;
 
 use super::{
@@ -72,7 +73,7 @@ fn archive(cluster: &Cluster<'_>, now: Millis) -> Option<Condition> {
 /// A node that was away has missed reports, so the latest on each subject counts.
 fn reported(cluster: &Cluster<'_>) -> Vec<Condition> {
     let mut all = Vec::from_iter(cluster.findings().flat_map(|(_, findings)| &findings.backup_reports));
-    all.sort_by_key(|report| report.received_at);
+    all.order_by_key(|report| report.received_at);
     let latest = BTreeMap::from_iter(all.into_iter().map(|report| (&report.subject, report)));
     let findings = latest.values().flat_map(|report| &report.findings);
     findings

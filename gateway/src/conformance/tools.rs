@@ -12,6 +12,8 @@ use rmcp::model::{
 use rmcp::service::RequestContext;
 use serde_json::{Value, json};
 
+use waggle_domain::base::order::Order as _;
+
 use super::from_json;
 
 /// One red pixel.
@@ -63,7 +65,7 @@ pub(super) fn list() -> Vec<Tool> {
         "Tool with JSON Schema 2020-12 features",
         schema(rich_schema()),
     ));
-    tools.sort_by(|one, two| one.name.cmp(&two.name));
+    tools.order_by(|one, two| one.name.cmp(&two.name));
     tools
 }
 

@@ -7,6 +7,7 @@ use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
 use toml::{Table, Value};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::governance::policy::Pattern;
 
 use super::extractor::Attach;
@@ -80,7 +81,7 @@ pub(super) fn parse(text: &str) -> Result<Vec<Hook>, Vec<String>> {
         hooks.extend(fields.hook(number));
         problems.extend(fields.problems.iter().map(|why| format!("hook {number}: {why}")));
     }
-    hooks.sort_by_key(|hook: &Hook| Reverse(hook.priority));
+    hooks.order_by_key(|hook: &Hook| Reverse(hook.priority));
     if problems.is_empty() { Ok(hooks) } else { Err(problems) }
 }
 

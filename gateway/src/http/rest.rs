@@ -10,6 +10,7 @@ use axum::routing::any;
 use http::header::{ALLOW, CONNECTION, ETAG};
 use http::{HeaderValue, Method, Response, StatusCode};
 use uuid::Uuid;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::cluster::meta::KeyScopes;
 
 use super::answer::{json_response, rest_fault};
@@ -47,7 +48,7 @@ fn routes(is_admin: bool, is_served: impl Fn(&Entry) -> bool) -> Router<Arc<App>
         }
     }
     paths.into_iter().fold(Router::new(), |router, (path, mut routes)| {
-        routes.sort_by_key(|(_, route)| (route.method != Method::GET, route.method == Method::DELETE));
+        routes.order_by_key(|(_, route)| (route.method != Method::GET, route.method == Method::DELETE));
         let resource = Arc::new(Resource {
             is_admin,
             label: metric_label(path),

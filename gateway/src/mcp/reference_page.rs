@@ -8,6 +8,8 @@ use std::{env, fs};
 
 use serde_json::Value;
 
+use waggle_domain::base::order::Order as _;
+
 use crate::arguments::{Field, FieldKind, Visibility};
 use crate::model::outline::outline;
 use crate::ops::{Entry, ToolSet, registry};
@@ -147,7 +149,7 @@ fn shared(items_of: fn(&Entry) -> Vec<Item>) -> BTreeMap<String, String> {
         uses.into_iter()
             .filter(|((name, _), uses)| *uses > 1 && name != "fields"),
     );
-    repeated.sort_by_key(|(_, uses)| *uses);
+    repeated.order_by_key(|(_, uses)| *uses);
     repeated.into_iter().map(|(item, _)| item).collect()
 }
 

@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value};
 use waggle_domain::base::kind::{Kind, Role};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::graph::attributes::Provenance;
 use waggle_domain::graph::speaker;
 use waggle_formats::check::canonical_metadata;
@@ -351,7 +352,7 @@ impl Prompt {
                 chosen.push((item.sort_key, text));
             }
         }
-        chosen.sort_by_key(|(key, _)| *key);
+        chosen.order_by_key(|(key, _)| *key);
         chosen.into_iter().map(|(_, text)| text).collect()
     }
 

@@ -1,5 +1,6 @@
 //! What an agent is told after a deletion. The product supplies the nearest lines, and the agent judges them.
 
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::owner::{is_end_user, person_of};
 use waggle_domain::base::scope::name_key;
 use waggle_language::passage::PassageFinder;
@@ -119,7 +120,7 @@ async fn nearest(cx: &Context<'_>, searcher: &Caller, texts: &[String]) -> Resul
             }
         }
     }
-    ranked.sort_by_key(|(rank, ..)| *rank);
+    ranked.order_by_key(|(rank, ..)| *rank);
     Ok(ranked.into_iter().map(|(_, id, line)| (id, line)).collect())
 }
 

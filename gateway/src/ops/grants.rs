@@ -1,6 +1,7 @@
 //! The clients that a person has signed in, and invitations.
 
 use waggle_domain::base::id::TenantId;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::cluster::meta::ApiKey;
 
 use super::admin::create_key::CreateKey;
@@ -75,7 +76,7 @@ impl Operation for ListGrants {
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let mut all = grants::of(cx.app, &cx.caller.tenant, &authors(cx)).await?;
-        all.sort_by_key(|grant| std::cmp::Reverse(grant.value.created_at));
+        all.order_by_key(|grant| std::cmp::Reverse(grant.value.created_at));
         let grants = all
             .into_iter()
             .filter(|grant| grant.value.generation > 0)
@@ -135,7 +136,7 @@ impl Operation for EndGrant {
         }
         // The caller's own grant goes last, because a failed call needs it to be repeated.
         let mut device = grants::of_device(&all, grant);
-        device.sort_by_key(|one| cx.caller.identity.grant.as_deref() == Some(&one.name));
+        device.order_by_key(|one| cx.caller.identity.grant.as_deref() == Some(&one.name));
         for one in device {
             one.end(cx.app, &cx.caller.principal, "grant.ended").await?;
         }

@@ -1,5 +1,7 @@
 use std::cmp::Reverse;
 
+use waggle_domain::base::order::Order as _;
+
 use super::prelude::*;
 use crate::response::ListOf;
 
@@ -72,14 +74,14 @@ impl Operation for ListContextScopes {
             })
             .await?;
         found.projects.retain(|project| !project.name.is_empty());
-        found.projects.sort_by_key(|project| Reverse(project.last_used_at));
+        found.projects.order_by_key(|project| Reverse(project.last_used_at));
         // One of each kind in turn, so that a short page shows the newest of all.
         let mut items: Vec<(usize, Item)> = (found.projects.into_iter().map(project).enumerate())
             .chain(found.agents.into_iter().map(agent).enumerate())
             .chain(found.sessions.into_iter().map(session).enumerate())
             .chain(found.namespaces.into_iter().map(namespace).enumerate())
             .collect();
-        items.sort_by_key(|(rank, _)| *rank);
+        items.order_by_key(|(rank, _)| *rank);
         let output = Scopes {
             warnings: warnings([(found.truncated, "list_cut")]),
             ..Scopes::default()

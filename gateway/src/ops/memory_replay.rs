@@ -1,4 +1,5 @@
 use waggle_domain::base::kind::Role;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::graph::speaker;
 use waggle_language::passage::PassageFinder;
@@ -241,7 +242,7 @@ async fn sections(cx: &Context<'_>, output: Replay, page: &[wire::Memory], own: 
     };
     let centre = page.iter().position(|memory| memory.id == own).unwrap_or(0);
     let mut order = Vec::from_iter(0..page.len());
-    order.sort_by_key(|number| number.abs_diff(centre));
+    order.order_by_key(|number| number.abs_diff(centre));
     let mut items = Vec::new();
     for number in order {
         let memory = &page[number];
@@ -306,7 +307,7 @@ async fn lines(cx: &Context<'_>, mut found: wire::ReplayReply, threads: Vec<wire
     let own = found.entries.iter().filter(|entry| !entry.neighbour);
     let centres =
         Vec::from_iter(own.map(|entry| (entry.scope.clone().unwrap_or_default().session_id, entry.turn_index)));
-    found.entries.sort_by_cached_key(|entry| {
+    found.entries.order_by_cached_key(|entry| {
         let session = entry.scope.as_ref().map_or("", |scope| &scope.session_id);
         let near = centres.iter().filter(|(own, _)| own == session);
         (

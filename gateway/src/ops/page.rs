@@ -1,6 +1,7 @@
 //! What hooks give a coding agent: the project page, and at most three lines for a prompt.
 
 use waggle_domain::base::kind::{Confidence, Kind};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::owner::person_of;
 use waggle_domain::governance::members::Access;
 use waggle_domain::governance::permissions::Right;
@@ -222,7 +223,7 @@ fn failure(cx: &Context<'_>, found: &wire::RecurringFailure) -> RecurringFailure
 /// A prompt and its outcome share a line, so that neither is read without the other.
 fn exchange_line(names: &Names<'_>, sides: &[wire::TurnHit]) -> ContextLine {
     let mut ordered: Vec<&wire::TurnHit> = sides.iter().collect();
-    ordered.sort_by_key(|side| side.turn_index);
+    ordered.order_by_key(|side| side.turn_index);
     let mut joined = wire::TurnHit {
         role: ordered[0].role,
         pasted: ordered[0].pasted,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::scope::name_key;
 
 use super::prelude::*;
@@ -52,7 +53,7 @@ pub(super) fn group(items: &mut [Item], hits: &[wire::NodeHit]) {
         let is_clear = members
             .get(1)
             .is_some_and(|next| next.score < RIVAL_SHARE * members[0].score);
-        members[usize::from(is_clear)..].sort_by_key(|member| member.position);
+        members[usize::from(is_clear)..].order_by_key(|member| member.position);
         for (rank, member) in members.iter().enumerate() {
             items[member.item].sort_key = (first as i64, rank as i64);
         }

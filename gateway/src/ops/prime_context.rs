@@ -1,5 +1,6 @@
 use std::collections::BTreeMap;
 
+use waggle_domain::base::order::Order as _;
 use waggle_domain::graph::attributes::Placement;
 use waggle_language::passage::PassageFinder;
 
@@ -254,7 +255,7 @@ impl Priority {
 }
 
 fn in_order(mut ranked: Vec<(Priority, Item)>) -> Vec<Item> {
-    ranked.sort_by_key(|(priority, _)| *priority);
+    ranked.order_by_key(|(priority, _)| *priority);
     ranked.into_iter().map(|(_, item)| item).collect()
 }
 

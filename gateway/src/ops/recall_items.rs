@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use waggle_domain::base::order::Order as _;
 use waggle_domain::graph::speaker;
 use waggle_language::passage::PassageFinder;
 
@@ -164,7 +165,7 @@ pub(super) fn items(
                     threads.iter().copied().filter(is_own).flat_map(of_thread).collect()
                 } else {
                     let mut sides: Vec<&wire::TurnHit> = sides.iter().filter(|side| !is_in_thread(side)).collect();
-                    sides.sort_by_key(|side| side.turn_index);
+                    sides.order_by_key(|side| side.turn_index);
                     sides.into_iter().map(line).collect()
                 };
                 item.into_line(texts.join("\n"))
@@ -177,7 +178,7 @@ pub(super) fn items(
         (rank, [item].into_iter().chain(memories).collect())
     };
     let mut turns: Vec<(usize, Vec<Item>)> = found.turns.chunk_by(|_, next| next.context).map(exchange).collect();
-    turns.sort_by_key(|(rank, _)| *rank);
+    turns.order_by_key(|(rank, _)| *rank);
     for (rank, item) in turns {
         items.insert(rank.min(items.len()), item);
     }

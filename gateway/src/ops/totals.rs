@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 
 use serde_json::json;
 use waggle_domain::base::handle::Handle;
+use waggle_domain::base::order::Order as _;
 use wire::hit_group::Kind;
 
 use super::prelude::*;
@@ -87,7 +88,7 @@ pub(super) fn groups(found: &wire::QueryReply, names: &Names<'_>) -> Vec<Group> 
             what,
         });
     }
-    groups.sort_by_key(|group| Reverse(group.size));
+    groups.order_by_key(|group| Reverse(group.size));
     groups
 }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use waggle_domain::base::kind::Role;
+use waggle_domain::base::order::Order as _;
 use waggle_language::text::cues::subject_terms;
 use waggle_language::text::word_terms;
 
@@ -67,7 +68,7 @@ pub(super) async fn find(
         let is_agents = agent.as_ref().is_some_and(|agent| session.agents.contains(agent));
         !session.title_turn_id.is_empty() && (is_agents || names.person(&session.author).is_some_and(is_named))
     });
-    sessions.sort_by_key(|session| std::cmp::Reverse(session.ended_at));
+    sessions.order_by_key(|session| std::cmp::Reverse(session.ended_at));
     let mut listed = wire::QueryReply {
         more: sessions.len().max(notes.len()) > request.max_nodes as usize,
         read_at: found.read_at,

@@ -10,6 +10,7 @@ use tokio::io::AsyncReadExt as _;
 use tokio::time::Instant;
 use tonic::{Code, Status};
 use waggle_config::limits::TRANSFER_TIME_MAX;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::cluster::meta::NodeId;
 use waggle_proto::rpc::Streaming;
 use waggle_proto::wire::transfer_service_client::TransferServiceClient;
@@ -38,7 +39,7 @@ impl Cluster {
         let first = turn.checked_rem(nodes.len()).unwrap_or(0);
         nodes.rotate_left(first);
         // Those last that left a question unanswered lately.
-        nodes.sort_by_key(|(node, _)| self.was_unresponsive(*node));
+        nodes.order_by_key(|(node, _)| self.was_unresponsive(*node));
         let mut last = None;
         for (node, channel) in nodes {
             // One that stands still would hold the upload until its connection is given up.

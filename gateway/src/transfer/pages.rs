@@ -6,6 +6,7 @@ use std::io::{Read, Seek, Write};
 
 use serde_json::{Map, Value};
 use waggle_domain::base::id::{MemoryId, TenantId, TurnId};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::State;
 use waggle_domain::graph::record::Record;
@@ -52,7 +53,7 @@ pub(crate) fn best_connected(graph: &Graph, now: Millis, nodes_max: usize) -> Ve
         .filter(|record| record.memory.state_at(now) == State::Current)
         .map(|record| (graph.links_of(record.memory.id).count(), record.memory.id))
         .collect();
-    ranked.sort_by(|a, b| b.0.cmp(&a.0).then(a.1.cmp(&b.1)));
+    ranked.order_by(|a, b| b.0.cmp(&a.0).then(a.1.cmp(&b.1)));
     ranked.into_iter().map(|(_, id)| id).take(nodes_max).collect()
 }
 

@@ -5,6 +5,7 @@ pub mod format;
 pub mod handle;
 pub mod id;
 pub mod kind;
+pub mod order;
 pub mod owner;
 pub mod removal_flag;
 pub mod scope;

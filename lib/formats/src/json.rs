@@ -9,6 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 use waggle_domain::base::id::{ErasedId, EvidenceId, LinkId, MemoryId, MessageId, PairId, TurnId};
 use waggle_domain::base::kind::{Confidence, Kind, Modality, Origin, Relationship, Role};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::ChangeReason;
@@ -25,7 +26,7 @@ pub(crate) fn sorted(value: &Value) -> Value {
     match value {
         Value::Object(members) => {
             let mut members: Vec<(&String, &Value)> = members.iter().collect();
-            members.sort_by_key(|(key, _)| *key);
+            members.order_by_key(|(key, _)| *key);
             Value::Object(
                 members
                     .into_iter()

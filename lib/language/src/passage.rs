@@ -7,6 +7,8 @@ use rust_stemmers::{Algorithm, Stemmer};
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::is_combining_mark;
 
+use waggle_domain::base::order::Order as _;
+
 use crate::search_words::{IRREGULAR, STOP};
 
 /// Query terms beyond this number are ignored.
@@ -156,7 +158,7 @@ impl PassageFinder {
                 for_each_word(&text[start..end - 1], &mut |at, word| add(start + at, word));
             }
         }
-        matches.sort_by_key(|found| found.start);
+        matches.order_by_key(|found| found.start);
         matches
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_domain::base::id::{Item, MemoryId};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::{MemoryAttributes, Provenance};
 use waggle_domain::graph::memory::Memory;
@@ -270,7 +271,7 @@ pub fn sources(rows: TenantRows<'_>, project_key: &str) -> Vec<StoredSource> {
         live.extend(rows.sections(&other, None, None));
     }
     live.retain(|(_, row)| row.is_named && row.presence == Presence::Live);
-    live.sort_by_key(|(key, _)| (key.source, key.page));
+    live.order_by_key(|(key, _)| (key.source, key.page));
     let mut all = Vec::new();
     for own in live.chunk_by(|(a, _), (b, _)| a.source == b.source) {
         if let Some(first) = rows.memory(own[0].0.memory) {
@@ -281,6 +282,6 @@ pub fn sources(rows: TenantRows<'_>, project_key: &str) -> Vec<StoredSource> {
             });
         }
     }
-    all.sort_by(|a, b| a.name.cmp(&b.name));
+    all.order_by(|a, b| a.name.cmp(&b.name));
     all
 }

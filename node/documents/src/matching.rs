@@ -7,6 +7,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use waggle_domain::base::order::Order as _;
 use waggle_domain::graph::section::SectionLocation;
 use waggle_formats::vault::documents::Page;
 use waggle_formats::vault::documents::units::{Units, spellings, text_digest};
@@ -189,7 +190,7 @@ impl<'a> Matching<'a> {
         });
         // Two stored sections can have the same text: one was merged into its twin, or a peer erased one and stored a clean copy. The
         // live one must get the text, so merged and erased sections choose last. So does a deleted one whose text was stored again.
-        waiting.sort_by_key(|index| {
+        waiting.order_by_key(|index| {
             let stored = &self.stored[*index];
             (
                 matches!(stored.correction, Some(Correction::Merged | Correction::Erased))
@@ -303,7 +304,7 @@ impl<'a> Matching<'a> {
                 }
             }
         }
-        self.slots.sort_by_key(|slot| slot.units[0]);
+        self.slots.order_by_key(|slot| slot.units[0]);
     }
 
     /// Adds a short gap to the uncorrected section beside it, if the gap fits. Otherwise a growing page would crumble into short sections.
@@ -365,7 +366,7 @@ impl<'a> Matching<'a> {
             }
         }
         let mut pairs = Vec::from_iter(shared);
-        pairs.sort_by_key(|(_, count)| Reverse(*count));
+        pairs.order_by_key(|(_, count)| Reverse(*count));
         for ((slot, index), _) in pairs {
             self.join(slot, index);
         }
@@ -380,7 +381,7 @@ impl<'a> Matching<'a> {
 
         let mut last = BTreeMap::new();
         let mut by_position = Vec::from_iter(0..self.stored.len());
-        by_position.sort_by_key(|index| self.stored[*index].place.position);
+        by_position.order_by_key(|index| self.stored[*index].place.position);
         for index in by_position {
             let heading = self.stored[index].place.heading;
             let scope = Some(heading).filter(|_| needs_heading);
@@ -435,7 +436,7 @@ impl<'a> Matching<'a> {
                 pairs.push((likeness, *slot, *index));
             }
         }
-        pairs.sort_by_key(|(likeness, ..)| Reverse(*likeness));
+        pairs.order_by_key(|(likeness, ..)| Reverse(*likeness));
         for (_, slot, index) in pairs {
             self.join(slot, index);
         }

@@ -1,5 +1,6 @@
 //! A source that was imported under two names of a project, before those were joined. It is one source, and each page keeps one copy.
 
+use waggle_domain::base::order::Order as _;
 use waggle_domain::graph::section::project_digest;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::vault::documents::units::Units;
@@ -43,7 +44,7 @@ pub fn plan_page(imports: &mut [Import<'_>], page: &Page) -> Result<PagePlan, St
     }
     let sections_in =
         |import: &Import<'_>| import.stored_sections(import.source.digest(), import.source.page_of(&page.file));
-    imports.sort_by_cached_key(|import| {
+    imports.order_by_cached_key(|import| {
         let stored = sections_in(import);
         let is_corrected = stored.iter().any(|stored| stored.has_correction_to_keep());
         (

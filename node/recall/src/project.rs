@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use parking_lot::RwLock;
 use waggle_domain::base::id::{Item, LinkId, MemoryId};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::{Memory, State, Vector};
 use waggle_domain::state::tables::typed::TenantRows;
@@ -104,7 +105,7 @@ pub(crate) fn ranked<'a>(
         }
     }
     // Slots are mostly in the order of time, and the stable sort makes use of such runs.
-    keyed.sort_by_key(|(rank, candidate)| Reverse((*rank, u128::from_be_bytes(candidate.id.bytes()))));
+    keyed.order_by_key(|(rank, candidate)| Reverse((*rank, u128::from_be_bytes(candidate.id.bytes()))));
     keyed.into_iter().map(|(_, candidate)| candidate).collect()
 }
 

@@ -3,6 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use waggle_domain::base::order::Order as _;
+
 use crate::ops::prelude::*;
 use crate::route::STATUS_TIME_MAX;
 
@@ -55,7 +57,7 @@ impl Operation for ListBusiest {
             *sums.entry((caller.tenant, caller.principal)).or_default() += caller.calls_per_minute;
         }
         let mut sums = Vec::from_iter(sums);
-        sums.sort_by_key(|(_, calls)| Reverse(*calls));
+        sums.order_by_key(|(_, calls)| Reverse(*calls));
         let mut busiest = Busiest::default();
         for ((tenant_id, credential), calls_per_minute) in sums {
             if credential.is_empty() {

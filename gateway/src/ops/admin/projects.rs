@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::members::{Access, Member};
 use waggle_domain::governance::permissions::{Permissions, Right};
@@ -99,7 +100,7 @@ impl Directory {
     pub(in crate::ops) async fn read(cx: &Context<'_>, tenant: &str) -> Result<Self, Fault> {
         let projects = Arc::new(fetch(cx, tenant).await?);
         let mut people = people::all(cx).await?;
-        people.sort_by(|a, b| a.name.cmp(&b.name));
+        people.order_by(|a, b| a.name.cmp(&b.name));
         let mut named: BTreeMap<String, Vec<String>> = BTreeMap::new();
         let mut groups: BTreeMap<String, Vec<PersonName>> = BTreeMap::new();
         for person in &people {
@@ -249,7 +250,7 @@ impl Directory {
             project.access = entry.access.word();
             project.suspended = entry.is_suspended;
             project.members = entry.members.iter().map(|member| self.member(member)).collect();
-            project.members.sort_by(|a, b| a.name.cmp(&b.name));
+            project.members.order_by(|a, b| a.name.cmp(&b.name));
             if names.contains(&name_key(&entry.name)) {
                 project.inherits_from = entry.pattern.clone().unwrap_or_default();
             } else {

@@ -2,6 +2,7 @@
 
 use super::removal;
 use super::transaction::{Transaction, section_rows};
+use crate::base::order::Order as _;
 use crate::governance::erasure::text::ErasedText;
 use crate::graph::removal::RemovalKey;
 use crate::state::recovery::RemovalRow;
@@ -39,7 +40,7 @@ pub(super) fn keep(tx: &mut Transaction<'_>, records: &[ErasedText]) {
 fn drop_oldest_lifted(tx: &mut Transaction<'_>) {
     let mut lifted = tx.rows().erased_texts();
     lifted.retain(|one| one.hash.is_none());
-    lifted.sort_by_key(|one| std::cmp::Reverse(one.erased_at));
+    lifted.order_by_key(|one| std::cmp::Reverse(one.erased_at));
     for record in lifted.iter().skip(ErasedText::KEPT_MAX) {
         tx.delete(TenantKey::Removal(RemovalKey::ErasedText(record.id)));
     }

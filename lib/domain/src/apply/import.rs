@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 
 use super::transaction::Transaction;
 use crate::base::id::{MemoryId, TurnId};
+use crate::base::order::Order as _;
 use crate::graph::link::Link;
 use crate::graph::memory::Tombstone;
 use crate::graph::record::{MemoryRecord, Record, Redirect};
@@ -105,7 +106,7 @@ impl<'a> Sorted<'a> {
                 Record::Redirect(redirect) => sorted.redirects.push(*redirect),
             }
         }
-        sorted.turns.sort_by_cached_key(|(turn, _)| {
+        sorted.turns.order_by_cached_key(|(turn, _)| {
             (
                 turn.scope.project_key(),
                 turn.scope.session_id.clone(),

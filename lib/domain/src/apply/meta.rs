@@ -3,6 +3,7 @@
 
 use crate::base::format::FormatVersion;
 use crate::base::id::TenantId;
+use crate::base::order::Order as _;
 use crate::base::time::Millis;
 use crate::cluster::meta::{ApiKey, JoinToken, KeyId, NodeState, Placement, Tenant};
 use crate::cluster::placement;
@@ -146,7 +147,7 @@ pub(super) fn join_node(tables: &mut dyn Tables, join: &JoinNode, now: Millis) -
     let mut node = join.node.clone();
     (node.state, node.joined_at) = (NodeState::Active, now);
     placement.nodes.push(node);
-    placement.nodes.sort_by_key(|node| node.id);
+    placement.nodes.order_by_key(|node| node.id);
     placement.version = placement.version.saturating_add(1);
     tables.put(Key::Shard(ShardKey::JoinToken(token.id.clone())), Row::JoinToken(token));
     tables.put(Key::Shard(ShardKey::Placement), Row::Placement(placement));

@@ -3,6 +3,7 @@
 
 use crate::base::format::FormatVersion;
 use crate::base::id::TenantId;
+use crate::base::order::Order as _;
 use crate::base::time::Millis;
 use crate::cluster::meta::KeyId;
 use crate::cluster::unit::Unit;
@@ -69,7 +70,7 @@ pub(super) fn purge(
     if keeps_records {
         (records, _) = rows.erasure_records(None, usize::MAX);
         records.extend(rows.unnamed_erasure());
-        records.sort_by_key(|record| record.at);
+        records.order_by_key(|record| record.at);
     }
     let retention = Retention {
         erasures: before.erasures.saturating_add(1),

@@ -12,6 +12,7 @@ use super::lines::dependents::{self, Pending};
 use super::{changes, removal};
 use crate::base::format::FormatVersion;
 use crate::base::id::{Item, MemoryId, Principal, TenantId};
+use crate::base::order::Order as _;
 use crate::base::scope::{Scope, name_key};
 use crate::base::time::Millis;
 use crate::federation::RecordKey;
@@ -510,7 +511,7 @@ impl<'a> Transaction<'a> {
         connected.retain(|(id, _)| *id != memory.id);
         if memory.link_count > 0 {
             connected.push((memory.id, memory.link_count));
-            connected.sort_by(|a, b| b.1.cmp(&a.1).then(a.0.cmp(&b.0)));
+            connected.order_by(|a, b| b.1.cmp(&a.1).then(a.0.cmp(&b.0)));
             connected.truncate(TenantState::CONNECTED_MAX);
         }
         self.rewrite_memory(memory);

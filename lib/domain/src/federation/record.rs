@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{RecordKey, Value};
 use crate::base::id::{ErasedId, MemoryId};
+use crate::base::order::Order as _;
 use crate::base::time::Stamp;
 
 /// Identifies a revision within its record, and orders revisions: by hybrid clock, then by site.
@@ -121,7 +122,7 @@ impl Record {
         let mut heads = std::mem::take(&mut self.heads);
         heads.extend(other.heads);
         heads.retain(|head| !self.supersedes(&head.id));
-        heads.sort_by(|a, b| a.id.cmp(&b.id));
+        heads.order_by(|a, b| a.id.cmp(&b.id));
         heads.dedup_by(|repeated, kept| repeated.id == kept.id);
         Self { heads, ..self }
     }

@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::ops::Bound;
 
 use crate::base::id::{LinkId, MemoryId, TurnId};
+use crate::base::order::Order as _;
 use crate::base::scope::name_key;
 use crate::graph::link::Link;
 use crate::graph::memory::Memory;
@@ -143,7 +144,7 @@ impl<'a> Export<'a> {
         let inside: BTreeSet<MemoryId> = found.iter().map(|memory| memory.id).collect();
         let mut links: Vec<Link> = inside.iter().flat_map(|id| rows.links_from(*id, usize::MAX)).collect();
         links.retain(|link| inside.contains(&link.target));
-        links.sort_by_key(|link| link.id);
+        links.order_by_key(|link| link.id);
         let records = found
             .into_iter()
             .map(|memory| Record::Memory(Box::new(memory_record(rows, memory))));

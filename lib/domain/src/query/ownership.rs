@@ -5,6 +5,7 @@ pub(crate) mod conflict_copy;
 
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, EvidenceId, MemoryId, Principal};
+use crate::base::order::Order as _;
 use crate::base::scope::Scope;
 use crate::federation::{Record, RecordKey, Value, site_of};
 use crate::graph::attributes::Provenance;
@@ -210,7 +211,7 @@ impl Sources {
                 });
             }
         }
-        all.sort_by_key(|source| source.number);
+        all.order_by_key(|source| source.number);
         Some(Self {
             has_facts: !memory.facts.is_empty() && rows.format() >= FormatVersion::SEVENTH,
             memory,

@@ -3,6 +3,7 @@
 mod removed;
 
 use crate::base::id::MemoryId;
+use crate::base::order::Order as _;
 use crate::base::time::Millis;
 use crate::graph::attributes::facts::{LineFacts, Owner};
 use crate::graph::memory::Memory;
@@ -92,7 +93,7 @@ impl TenantRows<'_> {
         };
         let mut all = self.sections(&memory.scope.project_key(), Some(place.source), Some(place.page));
         all.retain(|(_, row)| row.presence == Presence::Live);
-        all.sort_by_key(|(_, row)| row.place.position);
+        all.order_by_key(|(_, row)| row.place.position);
         all
     }
 

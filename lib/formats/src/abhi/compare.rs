@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read, Seek};
 
 use serde_json::Value;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::graph::record::Record;
 use waggle_language::read::{StatementInput, read_statement};
 
@@ -148,7 +149,7 @@ impl Document {
                     sorted.push(record);
                 }
             }
-            sorted.sort_by_key(key);
+            sorted.order_by_key(key);
             records.append(&mut sorted);
         }
         Ok((records, taken.report))

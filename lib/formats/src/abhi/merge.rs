@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::graph::transcript::Turn;
 
 use super::compare::{Document, EDGE_FIELDS, Lines, NODE_FIELDS, changes};
@@ -61,7 +62,7 @@ pub fn merge(base: &Document, left: &Document, right: &Document, prefer: Prefer)
         repos: left.repos.clone().into_iter().chain(right.repos.clone()).collect(),
         mixed,
     };
-    conflicts.sort_by(|a, b| (&a.id, &a.field).cmp(&(&b.id, &b.field)));
+    conflicts.order_by(|a, b| (&a.id, &a.field).cmp(&(&b.id, &b.field)));
     let nodes = &document.nodes;
     let has = |line: &Value, end: &str| {
         let id = line.get(end).and_then(Value::as_str);

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_domain::base::id::{LinkId, MemoryId};
 use waggle_domain::base::kind::{Confidence, Kind, Role};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::Annotated;
@@ -199,8 +200,8 @@ fn links(
     }
     let (mut conflicts, mut others): (Vec<Link>, Vec<Link>) =
         all.into_iter().partition(|link| link.relationship.is_conflict());
-    conflicts.sort_by_key(|link| (!link.is_open_conflict(), link.id));
-    others.sort_by_key(|link| (std::cmp::Reverse(link.strength_millionths()), link.id));
+    conflicts.order_by_key(|link| (!link.is_open_conflict(), link.id));
+    others.order_by_key(|link| (std::cmp::Reverse(link.strength_millionths()), link.id));
     (conflicts, others)
 }
 
@@ -222,7 +223,7 @@ fn changes(current: &[&Memory]) -> Vec<Change> {
             std::iter::once(created).chain(updated)
         })
         .collect();
-    changes.sort_by_key(|change| (std::cmp::Reverse(change.at), change.memory));
+    changes.order_by_key(|change| (std::cmp::Reverse(change.at), change.memory));
     changes.truncate(CHANGES_MAX);
     changes
 }

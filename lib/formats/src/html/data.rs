@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::graph::attributes::Annotated;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::{Memory, State};
@@ -79,7 +80,7 @@ pub(super) fn collect(graph: &Graph, options: PageOptions<'_>, redactor: &Redact
         .collect();
     let links_left_out = links.len().saturating_sub(LINKS_MAX);
     if links_left_out > 0 {
-        links.sort_by_key(|link| {
+        links.order_by_key(|link| {
             (
                 !link.is_open_conflict(),
                 std::cmp::Reverse(link.strength_millionths()),
@@ -115,7 +116,7 @@ fn best_connected(graph: &Graph) -> BTreeSet<MemoryId> {
         return all.collect();
     }
     let mut by_links: Vec<(usize, MemoryId)> = all.map(|id| (graph.links_of(id).count(), id)).collect();
-    by_links.sort_by_key(|(count, id)| (std::cmp::Reverse(*count), *id));
+    by_links.order_by_key(|(count, id)| (std::cmp::Reverse(*count), *id));
     by_links.into_iter().take(MEMORIES_MAX).map(|(_, id)| id).collect()
 }
 

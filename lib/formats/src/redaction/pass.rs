@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use serde_json::Value;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::projects::PolicyView;
 use waggle_domain::governance::redaction::{self, Action, CREDENTIALS, NAME_BYTES_MAX};
@@ -122,7 +123,7 @@ impl<'a> Pass<'a> {
             entries.retain(|entry| *entry != (Action::Mask, CREDENTIALS));
         } else if has_default && self.texts != Texts::Stored {
             entries.push((Action::Mask, CREDENTIALS));
-            entries.sort_by_key(|(action, _)| *action);
+            entries.order_by_key(|(action, _)| *action);
         }
         entries
     }
@@ -267,7 +268,7 @@ impl<'a> Pass<'a> {
                 return Err(Error::TooManyMatches);
             }
         }
-        matches.sort_by_key(|(range, _)| range.start);
+        matches.order_by_key(|(range, _)| range.start);
         matches.dedup_by(|(next, _), (kept, _)| {
             let overlaps = next.start < kept.end;
             if overlaps {

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_domain::base::id::{MemoryId, TenantId};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::owner::PersonId;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::repositories::Repositories;
@@ -221,7 +222,7 @@ impl<'a> Importer<'a> {
     /// Compares everything that changed.
     pub fn finish(mut self) -> Plan {
         let mut notes = std::mem::take(&mut self.notes);
-        notes.sort_by(|a, b| a.path.cmp(&b.path));
+        notes.order_by(|a, b| a.path.cmp(&b.path));
         let mut targets = Targets::new(self.graph, &self.redactor);
         let mut found = Found::default();
         let mut sorted = Vec::new();

@@ -5,6 +5,7 @@ use std::str::FromStr;
 use serde_json::{Value, json};
 use waggle_domain::base::id::{EvidenceId, MemoryId, Principal};
 use waggle_domain::base::kind::{Confidence, Kind};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::statement::Statement;
 use waggle_domain::graph::attributes::Annotations;
@@ -328,7 +329,7 @@ fn by_author(id: MemoryId, scope: &Scope, author: &Principal, at: waggle_domain:
 /// Keeps the members that fit the size and depth limits, starting with those that the import added.
 fn metadata_of(metadata: Object, changes: &mut ChangeLog) -> String {
     let mut members: Vec<(String, Value)> = metadata.into_iter().collect();
-    members.sort_by_key(|(key, _)| !matches!(key.as_str(), "waggle_id" | "waggle_node_type" | "claimed_author"));
+    members.order_by_key(|(key, _)| !matches!(key.as_str(), "waggle_id" | "waggle_node_type" | "claimed_author"));
     let count = members.len();
     let mut kept = Object::new();
     // The opening brace; each member brings its own comma or closing brace.

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::graph::memory::{Erased, Memory};
 use waggle_formats::vault::documents::Page;
 use waggle_formats::vault::documents::format_7::{Section, divided, first_id};
@@ -70,7 +71,7 @@ fn relatives<'i>(import: &'i Import<'_>, matching: &Matching<'_>) -> Vec<(usize,
             all.push((shared, candidate));
         }
     }
-    all.sort_by_key(|(shared, _)| Reverse(*shared));
+    all.order_by_key(|(shared, _)| Reverse(*shared));
     all
 }
 
@@ -140,7 +141,7 @@ fn by_hash(import: &Import<'_>, parts: &[Section], siblings: &[Memory]) -> Vec<(
     let present = BTreeSet::from_iter(parts.iter().flat_map(|part| beginnings(&part.label)));
     let all = BTreeSet::from_iter(siblings.iter().flat_map(|memory| beginnings(&memory.label)));
     let mut former = Vec::from_iter(&all - &present);
-    former.sort_by_key(|label| label.matches(SEPARATOR).count());
+    former.order_by_key(|label| label.matches(SEPARATOR).count());
     let mut found = Vec::new();
     for start in former.into_iter().take(FORMER_LABELS_MAX) {
         for part in parts {

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use waggle_domain::base::id::TurnId;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::federation::RecordKey;
 use waggle_domain::graph::transcript::Turn;
 
@@ -28,7 +29,7 @@ pub(super) fn lines(source: Source<'_>, request: &Request) -> Vec<Line> {
     // The personal ones are found however much the colleagues have talked since.
     let mut last = own_last(source, request, Some(personal.clone()));
     last.extend(own_last(source, request, None));
-    last.sort_by_key(|turn| Reverse((turn.observed_at, turn.id)));
+    last.order_by_key(|turn| Reverse((turn.observed_at, turn.id)));
     last.dedup_by_key(|turn| turn.id);
     last.iter().take(LINES_MAX).map(|turn| line(source, turn)).collect()
 }

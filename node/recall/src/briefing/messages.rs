@@ -2,6 +2,7 @@
 
 use waggle_domain::base::id::Item;
 use waggle_domain::base::kind::Role;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::owner::is_end_user;
 use waggle_domain::federation::RecordKey;
 use waggle_domain::graph::transcript::Turn;
@@ -97,6 +98,6 @@ pub fn quotable_messages(source: Source<'_>, request: &Request) -> (Vec<Turn>, u
             messages.push(turn);
         }
     }
-    messages.sort_by_key(|turn| std::cmp::Reverse(turn.observed_at));
+    messages.order_by_key(|turn| std::cmp::Reverse(turn.observed_at));
     (messages, omitted)
 }

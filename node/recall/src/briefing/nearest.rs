@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::base::kind::Kind;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::owner::is_end_user;
 use waggle_domain::governance::members::Access;
 use waggle_domain::governance::projects::Projects;
@@ -284,6 +285,6 @@ fn by_similarity<'a>(source: Source<'_>, all: &'a [Candidate], probe: &Probe<'_>
     }
     let mut found = Vec::from_iter(scored.into_iter().map(|(score, _)| score).zip(lines));
     found.retain(|(score, _)| *score >= probe.floor);
-    found.sort_by(|a, b| b.0.total_cmp(&a.0));
+    found.order_by(|a, b| b.0.total_cmp(&a.0));
     (found, is_by_keywords)
 }

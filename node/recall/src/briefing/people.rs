@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use waggle_domain::base::id::Item;
 use waggle_domain::base::kind::{Confidence, Kind};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::owner::is_end_user;
 use waggle_domain::governance::viewer::Viewer;
 use waggle_domain::graph::attributes::{Category, Placement};
@@ -94,6 +95,6 @@ pub(super) fn take_turns(lines: &mut Vec<&Candidate>) {
         rounds.push((*count / AUTHOR_SHARE, line));
         *count += 1;
     }
-    rounds.sort_by_key(|(round, _)| *round);
+    rounds.order_by_key(|(round, _)| *round);
     lines.extend(rounds.into_iter().map(|(_, line)| line));
 }

@@ -6,6 +6,7 @@ use std::ops::Range;
 
 use waggle_domain::base::id::{Item, MemoryId, Principal, TurnId};
 use waggle_domain::base::kind::Kind;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::owner::is_end_user;
 use waggle_domain::base::time::Millis;
 use waggle_domain::federation::RecordKey;
@@ -102,7 +103,7 @@ pub fn profile(source: Source<'_>, request: &Request, budget_bytes: usize) -> (V
     said_health.retain(|(_, statement)| statement.score.is_health());
     let said_health = reader.best(said_health, |score| score.health + score.fact, lines_max / 3);
     health.extend(with_changes(source, said_health));
-    health.sort_by_key(|line| !line.is_stored());
+    health.order_by_key(|line| !line.is_stored());
 
     let mut all = candidates(source, &listing, &|summary| is_stored(summary, request.now));
     all.retain(|candidate| !reader.memories.contains(&candidate.id));
@@ -152,7 +153,7 @@ impl Reader<'_> {
         rank: fn(Score) -> f32,
         limit: usize,
     ) -> Vec<ProfileLine> {
-        statements.sort_by(|(_, a), (_, b)| rank(b.score).total_cmp(&rank(a.score)));
+        statements.order_by(|(_, a), (_, b)| rank(b.score).total_cmp(&rank(a.score)));
         self.unread = statements.len();
         let mut lines = Vec::new();
         let mut reads = 0;
@@ -273,7 +274,7 @@ fn with_changes(source: Source<'_>, lines: Vec<ProfileLine>) -> Vec<ProfileLine>
     let mut lines: Vec<Option<ProfileLine>> = lines.into_iter().map(Some).collect();
     let in_order = |group: Vec<usize>| {
         let mut group: Vec<ProfileLine> = group.into_iter().filter_map(|at| lines[at].take()).collect();
-        group.sort_by_cached_key(|line| Reverse(line.at(source)));
+        group.order_by_cached_key(|line| Reverse(line.at(source)));
         group
     };
     groups.into_iter().flat_map(in_order).collect()

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_domain::base::id::{Item, Principal, TurnId};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::time::Millis;
 use waggle_domain::federation::RecordKey;
 use waggle_domain::graph::memory::{Memory, Vector};
@@ -114,9 +115,9 @@ pub(super) fn lines(source: Source<'_>, quotes: &[(Quote, Vector)], memories: &[
     let mut rated: Vec<_> = rated
         .filter(|(_, quote, _)| rows.turn_row(quote.turn).is_some())
         .collect();
-    rated.sort_by(|a, b| b.0.total_cmp(&a.0));
+    rated.order_by(|a, b| b.0.total_cmp(&a.0));
     let first = rated.len().min(FIRST_LINES);
-    rated[..first].sort_by_key(|(_, quote, _)| Reverse(quote.at));
+    rated[..first].order_by_key(|(_, quote, _)| Reverse(quote.at));
 
     let mut statements: Vec<(Millis, &str, Vector)> = rated
         .iter()

@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 use waggle_config::limits::TOKEN_BUDGET_DEFAULT;
 use waggle_domain::base::id::{Item, MemoryId, TurnId};
 use waggle_domain::base::kind::Kind;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::{Memory, Vector};
@@ -226,7 +227,7 @@ impl<'a> Sections<'a> {
         ranking.retain(|one| self.title_of(&one.summary).is_some());
         if !self.by_query {
             take_turns(&mut ranking);
-            ranking.sort_by_key(|one| !one.summary.is_binding());
+            ranking.order_by_key(|one| !one.summary.is_binding());
         }
         let mut queue = VecDeque::from(ranking);
         let section = Title::Chats as usize;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_domain::base::id::{LinkId, MemoryId};
 use waggle_domain::base::kind::Confidence;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::{Memory, State};
@@ -90,7 +91,7 @@ impl Walk {
                     next.extend(self.along(rows, step, &link, depth, &seen));
                 }
             }
-            next.sort_by(|a, b| b.strength.cmp(&a.strength).then(a.at.id.cmp(&b.at.id)));
+            next.order_by(|a, b| b.strength.cmp(&a.strength).then(a.at.id.cmp(&b.at.id)));
             frontier = Vec::new();
             for step in next {
                 if seen.len() >= VISITED_MAX || !seen.insert(step.at.id) {
@@ -110,7 +111,7 @@ impl Walk {
             }
         }
         let mut reached: Vec<Reached> = best.into_values().collect();
-        reached.sort_by(|a, b| {
+        reached.order_by(|a, b| {
             b.strength_millionths
                 .cmp(&a.strength_millionths)
                 .then(a.memory.id.cmp(&b.memory.id))

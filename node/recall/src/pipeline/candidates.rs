@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use waggle_domain::base::id::Item;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::time::Millis;
 use waggle_language::text::cues::{names_subject, subject_terms};
 
@@ -102,7 +103,7 @@ fn favour_period(cx: &Context<'_>, hits: &mut Vec<Hit>, mut within: Vec<Hit>) {
             _ => 0.0,
         };
     }
-    hits.sort_by(|a, b| a.superseded.cmp(&b.superseded).then(b.score.total_cmp(&a.score)));
+    hits.order_by(|a, b| a.superseded.cmp(&b.superseded).then(b.score.total_cmp(&a.score)));
 }
 
 /// An item with a quoted phrase is a hit, however little the query's other words say for it.

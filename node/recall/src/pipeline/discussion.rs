@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use waggle_domain::base::id::TurnId;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::graph::speaker;
 use waggle_domain::graph::transcript::Turn;
 use waggle_language::extract::mask_own_output;
@@ -130,7 +131,7 @@ fn around(cx: &Context<'_>, id: TurnId, mut room: usize, shown: &BTreeSet<TurnId
         room = room.saturating_sub(size(&hit));
         turns.push(hit);
     }
-    turns.sort_by_key(|hit| hit.turn.turn_index);
+    turns.order_by_key(|hit| hit.turn.turn_index);
     turns
 }
 

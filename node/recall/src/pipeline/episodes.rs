@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use waggle_domain::base::id::{Item, TurnId};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::graph::episode::Activity;
 use waggle_domain::state::curation::is_extracted;
 
@@ -69,12 +70,12 @@ pub(super) fn rank(cx: &Context<'_>, query: &str, hits: &mut [Hit]) {
     for (hit, sibling) in hits.iter_mut().zip(siblings) {
         hit.score += WORDS_WEIGHT * hit.bm25 + SIBLING_WEIGHT * sibling;
     }
-    hits.sort_by(|a, b| b.score.total_cmp(&a.score));
+    hits.order_by(|a, b| b.score.total_cmp(&a.score));
 
     let floor = NOTE_SHARE * own.into_iter().fold(0.0, f32::max);
     let is_note = |at: &usize| matches!(hits[*at].item, Item::Memory(id) if cx.memory(id).is_some_and(|memory| !is_extracted(&memory)));
     let mut close: Vec<usize> = (0..count).filter(|at| similarity(cx, &hits[*at]) >= floor).collect();
-    close.sort_by(|a, b| similarity(cx, &hits[*b]).total_cmp(&similarity(cx, &hits[*a])));
+    close.order_by(|a, b| similarity(cx, &hits[*b]).total_cmp(&similarity(cx, &hits[*a])));
     let notes: Vec<usize> = close.into_iter().filter(is_note).take(NOTES_FIRST).collect();
     rearrange(
         hits,

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::base::kind::{Kind, Role};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::permissions::Permissions;
 use waggle_domain::graph::memory::{Memory, State};
@@ -199,7 +200,7 @@ fn memories(cx: &Context<'_>, filter: &Filter, period: Option<(Millis, Millis)>)
     for one in &mut listed {
         one.at = leader(one).map_or(one.at, |id| times[&id]);
     }
-    listed.sort_by_cached_key(|one| Reverse((one.at, leader(one).unwrap_or(one.memory.id), leader(one).is_none())));
+    listed.order_by_cached_key(|one| Reverse((one.at, leader(one).unwrap_or(one.memory.id), leader(one).is_none())));
     listed
 }
 
@@ -244,7 +245,7 @@ fn keep_samples(listed: &mut Vec<Listed>, groups: &[Group]) -> BTreeSet<MemoryId
     let imported = BTreeSet::from_iter(imports.flat_map(|group| &group.members));
     let mut seen = BTreeSet::new();
     listed.retain(|one| !imported.contains(&one.memory.id) || seen.insert(group_key(one)));
-    listed.sort_by_key(|one| !imported.contains(&one.memory.id));
+    listed.order_by_key(|one| !imported.contains(&one.memory.id));
     let ids = listed.iter().map(|one| one.memory.id);
     ids.take(seen.len()).collect()
 }
@@ -258,7 +259,7 @@ fn take_turns(listed: &mut Vec<Listed>) {
         rounds.push((*count, one));
         *count += 1;
     }
-    rounds.sort_by_key(|(round, _)| *round);
+    rounds.order_by_key(|(round, _)| *round);
     listed.extend(rounds.into_iter().map(|(_, one)| one));
 }
 

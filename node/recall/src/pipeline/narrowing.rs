@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use unicode_normalization::UnicodeNormalization as _;
 use waggle_domain::base::id::{Item, Principal};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::federation::RecordKey;
 use waggle_domain::graph::change::ChangeKind;
@@ -253,7 +254,7 @@ impl Places {
                 .or_default() += place.items;
         }
         let mut names = Vec::from_iter(sizes);
-        names.sort_by_cached_key(|(name, size)| Reverse((shared_words(name, &wanted), *size)));
+        names.order_by_cached_key(|(name, size)| Reverse((shared_words(name, &wanted), *size)));
         let shown = names
             .iter()
             .take(NAMES_MAX)

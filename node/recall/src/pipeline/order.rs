@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use waggle_domain::base::id::{Item, MemoryId};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_language::revision::asks_about_events;
@@ -71,10 +72,10 @@ fn as_asked(cx: &Context<'_>, hits: &mut [Hit]) {
     let mut dated: Vec<(usize, (Millis, bool))> = dated.collect();
     let recent = now.plus(-(cx.tuning.recent_days as i64) * Millis::DAY);
     match intent.order {
-        TimeOrder::Latest => dated.sort_by_key(|(_, (start, _))| Reverse(*start)),
-        TimeOrder::Oldest => dated.sort_by_key(|(_, (start, _))| *start),
-        TimeOrder::Former => dated.sort_by_key(|(_, (start, closed))| Reverse(closed.then_some(*start))),
-        TimeOrder::None => dated.sort_by_key(|(_, (start, _))| *start < recent),
+        TimeOrder::Latest => dated.order_by_key(|(_, (start, _))| Reverse(*start)),
+        TimeOrder::Oldest => dated.order_by_key(|(_, (start, _))| *start),
+        TimeOrder::Former => dated.order_by_key(|(_, (start, closed))| Reverse(closed.then_some(*start))),
+        TimeOrder::None => dated.order_by_key(|(_, (start, _))| *start < recent),
     }
     let first: Vec<usize> = dated.into_iter().map(|(at, _)| at).collect();
     let others: Vec<usize> = (0..hits.len()).filter(|at| !first.contains(at)).collect();

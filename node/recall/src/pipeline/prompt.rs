@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use waggle_domain::base::id::{Item, MemoryId, TurnId};
 use waggle_domain::base::kind::{Kind, Role};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::episode::Activity;
 use waggle_domain::graph::transcript::Turn;
@@ -150,7 +151,7 @@ pub(super) fn keep_close(cx: &Context<'_>, floor: f32, hits: &mut Vec<Hit>, outd
             || diagnosis == Some(hit.item)
             || (position == 1 && replaced.is_some())
     });
-    hits.sort_by_key(|hit| Some(hit.item) != diagnosis);
+    hits.order_by_key(|hit| Some(hit.item) != diagnosis);
     diagnosis.is_some()
 }
 

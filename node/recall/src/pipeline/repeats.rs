@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_domain::base::id::{Item, MemoryId, Principal};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::state::curation::is_extracted;
@@ -45,7 +46,7 @@ pub(super) fn fold(cx: &Context<'_>, hits: &mut Vec<Hit>) -> (Vec<Group>, Vec<Hi
     let mut all = Vec::from_iter(series_among(cx, hits).into_values());
     all.retain(|members| members.len() >= FOLDED_MIN);
     // The rare outcome gets the room first, and the other hits keep half of the reply.
-    all.sort_by_key(|members| members.iter().filter(|member| is_of_period(member)).count());
+    all.order_by_key(|members| members.iter().filter(|member| is_of_period(member)).count());
     let mut room = cx.request.reply_bytes / 2;
     let mut groups = Vec::new();
     let mut moved = BTreeSet::new();

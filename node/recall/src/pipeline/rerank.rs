@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use waggle_domain::base::id::Item;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -42,7 +43,7 @@ pub(super) fn apply(cx: &Context<'_>, query: &str, hits: &mut [Hit]) {
 fn order(logits: &[f32], rank_weight: f32) -> Vec<usize> {
     let blended = |at: usize| logits[at] - rank_weight * (at as f32).ln_1p();
     let mut positions: Vec<usize> = (0..logits.len()).collect();
-    positions.sort_by(|a, b| blended(*b).total_cmp(&blended(*a)));
+    positions.order_by(|a, b| blended(*b).total_cmp(&blended(*a)));
     positions
 }
 

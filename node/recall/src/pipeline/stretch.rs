@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use waggle_domain::base::id::{Item, TurnId};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::graph::transcript::Turn;
 use waggle_language::text::word_terms;
 
@@ -81,7 +82,7 @@ impl Terms {
     /// The terms that say most about the subject.
     pub(super) fn leading(&self, count: usize) -> Vec<&str> {
         let mut terms: Vec<(&str, f32)> = self.tf_idf().collect();
-        terms.sort_by(|a, b| b.1.total_cmp(&a.1));
+        terms.order_by(|a, b| b.1.total_cmp(&a.1));
         terms.into_iter().take(count).map(|(term, _)| term).collect()
     }
 }

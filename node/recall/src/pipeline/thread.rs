@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::base::kind::Role;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::curation::is_extracted;
@@ -102,7 +103,7 @@ impl Outcome {
             part.bytes_max = part.bytes_max * bytes.max(USUAL_BYTES) / USUAL_BYTES;
         }
         fit(&mut parts, room);
-        parts.sort_by_key(|part| {
+        parts.order_by_key(|part| {
             (
                 stretches[part.stretch].turn.observed_at,
                 part.stretch,
@@ -170,7 +171,7 @@ fn amendments(cx: &Context<'_>, own: &Stretch) -> Vec<Stretch> {
         .filter_map(|hit| cx.rows.turn_row(hit.turn))
         .filter(is_other)
         .collect();
-    turns.sort_by_key(|turn| std::cmp::Reverse(turn.observed_at));
+    turns.order_by_key(|turn| std::cmp::Reverse(turn.observed_at));
     turns
         .iter()
         .filter_map(|turn| Stretch::around(cx, turn.id))

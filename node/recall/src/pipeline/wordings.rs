@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_domain::base::id::Item;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::graph::memory::Vector;
 use waggle_language::text::{Limits, query_terms};
 
@@ -139,12 +140,12 @@ pub(super) fn fuse(mut rankings: Vec<Ranked>) -> Vec<Hit> {
         }
     }
     let mut places = Vec::from_iter(places.into_values());
-    places.sort_by(|a, b| b.sum.total_cmp(&a.sum).then(a.wording.cmp(&b.wording)));
+    places.order_by(|a, b| b.sum.total_cmp(&a.sum).then(a.wording.cmp(&b.wording)));
     let mut hits = Vec::new();
     let mut taken = BTreeSet::new();
     for (rank, mut place) in places.into_iter().enumerate() {
         let score = scores[rank.min(scores.len() - 1)];
-        place.hits.sort_by_key(|hit| hit.wording != place.wording);
+        place.hits.order_by_key(|hit| hit.wording != place.wording);
         for hit in place.hits {
             let is_wanted = hit.wording == place.wording || matches!(hit.item, Item::Memory(_));
             if is_wanted && taken.insert(hit.item) {

@@ -6,6 +6,7 @@ mod communities;
 
 use std::collections::BTreeMap;
 
+use waggle_domain::base::order::Order as _;
 use waggle_language::content_words::WORDS_MAX;
 
 pub use communities::Tie;
@@ -52,7 +53,7 @@ pub fn groups(words: &[Vec<String>], ties: &[Tie]) -> Vec<Group> {
         .into_iter()
         .map(|members| group(members, words, &sharers, &pull, &of_node))
         .collect();
-    groups.sort_by(|a, b| {
+    groups.order_by(|a, b| {
         let first = |group: &Group| group.members.iter().min().copied();
         b.members.len().cmp(&a.members.len()).then(first(a).cmp(&first(b)))
     });
@@ -108,7 +109,7 @@ fn ties_by_words(words: &[Vec<String>], ties: &[Tie], sharers: &Sharers<'_>) -> 
             }
         }
         let mut near: Vec<(usize, u64)> = near.into_iter().collect();
-        near.sort_by(|a, b| b.1.cmp(&a.1).then(a.0.cmp(&b.0)));
+        near.order_by(|a, b| b.1.cmp(&a.1).then(a.0.cmp(&b.0)));
         found.extend(near.into_iter().take(NEIGHBOURS_MAX).map(|(other, strength)| Tie {
             a: node,
             b: other,
@@ -174,7 +175,7 @@ fn group(
             .filter(|(other, _)| of_node.get(*other) == here)
             .fold(0_u64, |sum, (_, strength)| sum.saturating_add(*strength))
     };
-    members.sort_by_cached_key(|node| (std::cmp::Reverse(inside(node)), *node));
+    members.order_by_cached_key(|node| (std::cmp::Reverse(inside(node)), *node));
     let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
     for word in members.iter().filter_map(|node| words.get(*node)).flatten() {
         *counts.entry(word).or_insert(0) += 1;
@@ -198,7 +199,7 @@ fn group(
             .map(|word| (1, 1, word.as_str()))
             .collect();
     }
-    named.sort_by(|a, b| b.0.cmp(&a.0).then(b.1.cmp(&a.1)).then(a.2.cmp(b.2)));
+    named.order_by(|a, b| b.0.cmp(&a.0).then(b.1.cmp(&a.1)).then(a.2.cmp(b.2)));
     Group {
         words: named
             .into_iter()

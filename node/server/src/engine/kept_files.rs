@@ -13,6 +13,7 @@ use tonic::Status;
 use waggle_config::limits::{
     TRANSFER_TIME_MAX, UPLOAD_AGE_MAX, UPLOAD_BYTES_MAX, UPLOADS_BYTES_MAX, UPLOADS_PER_TENANT_MAX,
 };
+use waggle_domain::base::order::Order as _;
 use waggle_proto::rpc::Streaming;
 use waggle_proto::wire::{FilePiece, ReadFileRequest};
 
@@ -100,7 +101,7 @@ impl KeptFiles {
             .into_iter()
             .filter(|file| file.path.extension().is_none());
         let mut files: Vec<Kept> = complete.collect();
-        files.sort_by_key(|file| file.modified);
+        files.order_by_key(|file| file.modified);
         let of_owner = files.iter().filter(|file| file.path.starts_with(&own)).count();
         let mut too_many = (of_owner + 1).saturating_sub(UPLOADS_PER_TENANT_MAX);
         let mut taken: u64 = files.iter().map(|file| file.bytes).sum();

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Channel;
 use tonic::{Response, Status};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::cluster::meta::{NodeId, NodeState, Placement, ShardId};
 use waggle_proto::introduction::Introduction;
 use waggle_proto::wire::ErrorDetail;
@@ -145,7 +146,7 @@ impl Peers {
         F: Future<Output = Result<Response<R>, Status>>,
     {
         let mut candidates: Vec<NodeId> = holders(placement, shard).filter(|node| *node != self.this).collect();
-        candidates.sort_by_key(|node| silent.contains(node));
+        candidates.order_by_key(|node| silent.contains(node));
         let mut last = Status::unavailable(format!("no other node hosts {shard}"));
         let mut at = 0;
         while Instant::now() < deadline && !candidates.is_empty() {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use waggle_domain::base::order::Order as _;
 use waggle_domain::federation::Action;
 use waggle_federation::outbound::feed_for;
 use waggle_proto::log::{decode_imports, encode_imports};
@@ -28,7 +29,7 @@ impl Feed<'_> {
         let decoded = decode_imports(encoded, &mut { DECODING_STEPS_MAX });
         let mut imports = decoded.map_err(|bad| CallError::invalid("imports", bad.to_string()))?;
         imports.truncate(SOURCES_MAX);
-        imports.sort_by_key(|import| (import.project, import.source));
+        imports.order_by_key(|import| (import.project, import.source));
         imports.dedup_by_key(|import| (import.project, import.source));
         let news = self.read(move |engine, rows, peer| {
             // The time of a peer whose clock is ahead counts once it has come.

@@ -7,6 +7,7 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use waggle_domain::base::id::TenantId;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::scope::{name_key, namespace_of};
 use waggle_domain::cluster::meta::{NodeId, NodeState};
 use waggle_domain::federation::{OfficeRole, Peer, Sharing, site_of};
@@ -54,7 +55,7 @@ impl Site {
                     .collect::<Vec<_>>()
             });
         let mut links = join_all(asked).await.concat();
-        links.sort_by_key(|(_, (_, link))| (link.connected, !link.errors.is_empty()));
+        links.order_by_key(|(_, (_, link))| (link.connected, !link.errors.is_empty()));
         links.into_iter().collect()
     }
 

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::permissions::{Permissions, Right};
 use waggle_domain::graph::transcript::{Counters, TenantState};
@@ -132,7 +133,7 @@ pub(crate) fn count_links(
         rows.memory(*id)
             .is_some_and(|memory| is_chosen(&memory.scope.project_key()))
     });
-    connected.sort_by_key(|(_, degree)| Reverse(*degree));
+    connected.order_by_key(|(_, degree)| Reverse(*degree));
     connected.truncate(TenantState::CONNECTED_MAX);
     connected
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use waggle_domain::base::id::LinkId;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::link::Link;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -45,7 +46,7 @@ pub(super) async fn handle(
         if request.include_resolved {
             links.extend(of_state(rows, &scope, project.as_ref(), false, until, limit + 1));
         }
-        links.sort_by(|a, b| b.created_at.cmp(&a.created_at).then(b.id.cmp(&a.id)));
+        links.order_by(|a, b| b.created_at.cmp(&a.created_at).then(b.id.cmp(&a.id)));
         let more = links.len() > limit;
         links.truncate(limit);
         let end = |id| rows.memory(id).map(|memory| feed::listed(rows, &memory, now));

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use waggle_domain::base::kind::{Origin, Relationship};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::VectorDraft;
 use waggle_domain::state::command::{NewLink, NewMemory, PIECES_MAX, Remember, TenantCommand};
@@ -120,7 +121,7 @@ async fn planned(call: &Call, extraction: Extraction, content: &str, now: Millis
 /// Every piece keeps its place in the context; shared words are the first to go when there are too many links.
 fn chosen(mut links: Vec<DraftLink>) -> Vec<DraftLink> {
     if links.len() > LINKS_MAX {
-        links.sort_by_key(|link| match link.relationship {
+        links.order_by_key(|link| match link.relationship {
             Relationship::PartOf => 0,
             Relationship::RelatesTo => 2,
             _ => 1,

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::HashSet;
 
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::permissions::{Permissions, Right};
 use waggle_domain::governance::projects::{PROJECTS_MAX, path_of};
@@ -47,7 +48,7 @@ pub(super) fn of(rows: TenantRows<'_>, view: Option<&Permissions>, request: &Lis
     if !request.for_write && names.len() < wanted {
         stored = rows.projects(NAMES_LOOKED_AT_MAX);
         stored.retain(|project| project.counters.memories() + project.counters.turns > 0);
-        stored.sort_by_key(|project| Reverse(project.last_used_at));
+        stored.order_by_key(|project| Reverse(project.last_used_at));
     }
     names.extend(
         stored

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::base::kind::Relationship;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::{Memory, State, VectorDraft};
 use waggle_domain::state::tables::typed::TenantRows;
@@ -160,7 +161,7 @@ impl Search<'_> {
                 })
             })
             .collect();
-        pairs.sort_by_key(|pair| !pair.blocked_by.is_empty());
+        pairs.order_by_key(|pair| !pair.blocked_by.is_empty());
         pairs
     }
 }

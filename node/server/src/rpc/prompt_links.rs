@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use waggle_domain::base::id::{Item, MemoryId, TurnId};
 use waggle_domain::base::kind::Role;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::owner::person_of;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
@@ -113,7 +114,7 @@ impl Prompt {
         // An agent that miscopies a number deletes its note later, which would hide the user's right number as the note's evidence.
         let stored = Wording::of(&rule.memory.content);
         candidates.retain(|(_, one)| !Wording::of(text(one)).changes_a_number_of(&stored));
-        candidates.sort_by(|a, b| b.0.total_cmp(&a.0));
+        candidates.order_by(|a, b| b.0.total_cmp(&a.0));
         candidates.truncate(SENTENCES_MAX);
         let scoring = candidates.iter().map(|(_, one)| rule.similarity(call, text(one)));
         let scores = futures::future::join_all(Vec::from_iter(scoring)).await;

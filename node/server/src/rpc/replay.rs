@@ -7,6 +7,7 @@ use waggle_config::limits::AROUND_MAX;
 use waggle_domain::base::id::{MemoryId, TurnId};
 use waggle_domain::base::kind::Relationship;
 use waggle_domain::base::kind::Role;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::scope::namespace_of;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
@@ -285,7 +286,7 @@ impl Walk {
     /// Turns in the order in which they were said.
     fn ordered(&self) -> Vec<(&TurnId, &Rests)> {
         let mut ordered: Vec<(&TurnId, &Rests)> = self.turns.iter().collect();
-        ordered.sort_by(|(a, x), (b, y)| {
+        ordered.order_by(|(a, x), (b, y)| {
             let key = |rests: &Rests| (rests.observed_at, rests.session.clone(), rests.turn_index);
             key(x).cmp(&key(y)).then(a.cmp(b))
         });

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::permissions::{Permissions, Right};
@@ -89,7 +90,7 @@ impl Sessions {
                 .flat_map(|session| &session.agents)
                 .map(|agent| name_key(agent)),
         );
-        sessions.sort_by_cached_key(|one| {
+        sessions.order_by_cached_key(|one| {
             (
                 Reverse(one.last_used_at),
                 name_key(&one.project),
@@ -192,7 +193,7 @@ fn listed(
     if !wanted.is_empty() && agents.iter().all(|agent| word_terms(&agent.name) != wanted) {
         return Ok(ListScopesReply::default());
     }
-    projects.sort_by_key(|project| Reverse(project.last_used_at));
+    projects.order_by_key(|project| Reverse(project.last_used_at));
     let Sessions {
         wanted: mut sessions,
         agents: here,
@@ -202,7 +203,7 @@ fn listed(
     if chosen.is_some() || rows.permissions().is_some() {
         agents.retain(|agent| here.contains(&name_key(&agent.name)));
     }
-    agents.sort_by_key(|agent| Reverse(agent.last_used_at));
+    agents.order_by_key(|agent| Reverse(agent.last_used_at));
     let names = projects.len().max(agents.len());
     let truncated = is_cut || names == NAMES_LOOKED_AT_MAX || (names > LISTED_MAX && request.titles_max.is_none());
     // The gateway asks for the titles of all its pages so far.

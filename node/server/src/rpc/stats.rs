@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::kind::{Confidence, Relationship};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
@@ -135,7 +136,7 @@ fn most_linked(rows: TenantRows<'_>, project: &Summaries) -> Vec<(MemoryId, u32)
             linked.push((memory.id, count));
         }
     }
-    linked.sort_by_key(|(id, count)| (std::cmp::Reverse(*count), *id));
+    linked.order_by_key(|(id, count)| (std::cmp::Reverse(*count), *id));
     linked
 }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use waggle_domain::base::id::{LinkId, MemoryId};
 use waggle_domain::base::kind::Kind;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::owner::is_end_user;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::change::{Change, ChangeKind};
@@ -244,7 +245,7 @@ impl Asked {
         items.retain(|item| !self.only_said || item.kind == "evidence");
         items.retain(|item| item.at >= self.since.0 && item.at <= self.until.0);
         // Of one moment, what was written later stands first.
-        items.sort_by(|a, b| b.at.cmp(&a.at).then(b.number.cmp(&a.number)));
+        items.order_by(|a, b| b.at.cmp(&a.at).then(b.number.cmp(&a.number)));
         let more = is_cut || items.len() > self.limit;
         items.truncate(self.limit);
         (items, more)

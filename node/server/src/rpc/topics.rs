@@ -7,6 +7,7 @@ use std::sync::Arc;
 use waggle_cache::{Cache, Expiry};
 use waggle_domain::base::id::{MemoryId, TenantId};
 use waggle_domain::base::kind::Kind;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::owner::{PersonId, person_of};
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
@@ -215,7 +216,7 @@ fn topic(group: &Group, seen: &[Seen]) -> Topic {
         *counts.entry(tag).or_insert(0) += 1;
     }
     let mut tags: Vec<(&str, usize)> = counts.into_iter().collect();
-    tags.sort_by(|a, b| b.1.cmp(&a.1).then(a.0.cmp(b.0)));
+    tags.order_by(|a, b| b.1.cmp(&a.1).then(a.0.cmp(b.0)));
     let oldest = group.members.iter().min().and_then(|at| seen.get(*at));
     Topic {
         id: match oldest {

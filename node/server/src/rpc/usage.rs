@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use tonic::{Request, Response, Status};
 use waggle_domain::base::id::{MemoryId, TurnId};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::owner::{end_user_prefix, is_end_user};
 use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::audit::{Chain, Event};
@@ -148,7 +149,7 @@ impl Tally {
     /// The rows hide other people's personal memories. Those of end users are no team's knowledge.
     fn report(self, rows: TenantRows<'_>) -> UsageReply {
         let mut ranked: Vec<_> = self.readers.into_iter().collect();
-        ranked.sort_by_cached_key(|(_, counts)| Reverse(counts.values().sum::<u64>()));
+        ranked.order_by_cached_key(|(_, counts)| Reverse(counts.values().sum::<u64>()));
         let truncated = self.is_truncated || ranked.len() > MEMORIES_MAX;
         let (mut memories, mut writers) = (Vec::new(), BTreeMap::<String, HashMap<String, u64>>::new());
         for (id, counts) in ranked.into_iter().take(MEMORIES_MAX) {

@@ -6,6 +6,7 @@ use super::records::{Projects, Records};
 use crate::apply::policy::check_count;
 use crate::base::format::FormatVersion;
 use crate::base::id::MemoryId;
+use crate::base::order::Order as _;
 use crate::base::scope::Scope;
 use crate::federation::{Attributes, Record, RecordKey, Sharing, Validity, Value};
 use crate::graph::link::Link;
@@ -56,7 +57,7 @@ impl Records<'_, '_> {
                 TenantKey::TurnAt(turn.scope.project_key(), turn.scope.session_id.clone(), turn.turn_index) < *next
             });
         }
-        turns.sort_by_key(|turn| turn.turn_index);
+        turns.order_by_key(|turn| turn.turn_index);
         turns.into_iter().for_each(|turn| self.capture_turn(turn));
         for (id, old) in memories {
             self.capture_memory(id, old);

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::{add_replica, load, may_hold, score, set_state, wanted_replicas};
+use crate::base::order::Order as _;
 use crate::cluster::meta::{NodeId, NodeInfo, NodeState, Placement, Replica, ReplicaState, ShardId, ShardPlacement};
 
 /// What is known of a node besides its place.
@@ -131,7 +132,7 @@ impl<'a> Places<'a> {
         let shards = self.placement.shards.iter();
         let complete = shards.filter(|shard| shard.replicas.len() == wanted);
         let mut able: Vec<_> = self.nodes.iter().filter(|(_, place)| place.is_able).collect();
-        able.sort_by_key(|(_, place)| place.load_after);
+        able.order_by_key(|(_, place)| place.load_after);
         complete.filter_map(|shard| self.best_of(shard, &able)).max()
     }
 

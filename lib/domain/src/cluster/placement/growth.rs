@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::moves::{self, MoveState};
 use super::{Health, Refused, best_node, wanted_replicas};
+use crate::base::order::Order as _;
 use crate::base::time::Millis;
 use crate::cluster::meta::{NodeId, Placement, Replica, ReplicaState, ShardId, ShardPlacement, Slot};
 use crate::cluster::unit::Unit;
@@ -140,7 +141,7 @@ fn planned(placement: &Placement) -> Vec<(Slot, ShardId, ShardId)> {
     let mut shares: BTreeMap<ShardId, (usize, Vec<Slot>)> = all.map(|known| (known.shard, (0, Vec::new()))).collect();
     let mut slots: Vec<(Slot, ShardId)> = (0..Slot::COUNT).map(Slot).zip(owners).collect();
     // The order changes with every move, so a slot that is too large to move is not tried forever.
-    slots.sort_by_cached_key(|(slot, _)| {
+    slots.order_by_cached_key(|(slot, _)| {
         xxhash_rust::xxh3::xxh3_64_with_seed(&slot.0.to_be_bytes(), placement.next_move)
     });
     for (slot, owner) in slots {

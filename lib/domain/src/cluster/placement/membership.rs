@@ -2,6 +2,7 @@
 //! make them what the placement says.
 
 use super::{may_hold, wanted_replicas};
+use crate::base::order::Order as _;
 use crate::cluster::meta::{Placement, Replica, ReplicaState, ShardId, ShardPlacement};
 
 /// What the leader of a shard found its membership to be.
@@ -95,7 +96,7 @@ fn kept_voters(placement: &Placement, place: &ShardPlacement, now: &Leading<'_>,
         }
     }
     // If only some are needed, those that are known to work stay.
-    kept.sort_by_key(|id| (*id != now.leader, !now.caught_up.contains(id)));
+    kept.order_by_key(|id| (*id != now.leader, !now.caught_up.contains(id)));
     let fewest = wanted_replicas(placement).min(now.voters.len());
     kept.truncate(fewest.saturating_sub(staying.len()));
     kept

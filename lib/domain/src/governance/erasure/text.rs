@@ -10,6 +10,7 @@ use std::ops::Range;
 use letters::{Letters, Window};
 
 use crate::base::id::ErasedId;
+use crate::base::order::Order as _;
 use crate::base::time::Millis;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,7 +96,7 @@ impl Matcher {
         }
         let mut by_length = Vec::new();
         for (length, mut group) in groups {
-            group.sort_by_key(|(hash, _)| hash.checksum);
+            group.order_by_key(|(hash, _)| hash.checksum);
             by_length.push((Window::new(length as usize), group));
         }
         Self { by_length }
@@ -115,7 +116,7 @@ impl Matcher {
         // "555&nbsp;0142" has other letters than it shows. But in "CORP\name", what looks like an escape is none.
         if let Some(decoded) = Letters::decoded(text) {
             self.find_in(&decoded, &mut found);
-            found.sort_by_key(|(range, record)| (range.start, range.end, record.id));
+            found.order_by_key(|(range, record)| (range.start, range.end, record.id));
             found.dedup();
         }
         found

@@ -19,6 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::rename::plain_name;
 use super::rules::stray_rules;
 use super::{Circumstances, Projects, Report, path_of};
+use crate::base::order::Order as _;
 use crate::base::scope::name_key;
 use crate::governance::members::{Access, Entry, entry_name};
 
@@ -260,7 +261,7 @@ impl Projects {
             self.follow_names(decisions, decision, cx, report);
         }
         // A project comes before those below it, which may be exceptions to it.
-        said.sort_by_cached_key(|one| name_key(path_of(&one.name)));
+        said.order_by_cached_key(|one| name_key(path_of(&one.name)));
         for decision in &said {
             self.follow_states(&before, decisions, decision);
         }

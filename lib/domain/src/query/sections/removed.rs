@@ -1,6 +1,7 @@
 //! What a site knows about sections that are gone, and when their folders were imported. From format 9.
 
 use crate::base::id::MemoryId;
+use crate::base::order::Order as _;
 use crate::base::removal_flag::RemovalFlag;
 use crate::base::time::Millis;
 use crate::federation::RecordKey;
@@ -112,7 +113,7 @@ impl TenantRows<'_> {
     /// The latest imports, of the sources whose sections a peer is sent.
     pub fn imports_for(&self, feed: &Outbound<'_>, limit: usize) -> Vec<FolderImport> {
         let mut all = self.folder_imports();
-        all.sort_by_key(|import| std::cmp::Reverse(import.at));
+        all.order_by_key(|import| std::cmp::Reverse(import.at));
         all.truncate(limit);
         let is_sent = |id: MemoryId| feed.record(RecordKey::Memory(id)).is_some();
         all.retain(|import| self.section_of(import).is_some_and(is_sent));

@@ -3,6 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use waggle_domain::base::order::Order as _;
+
 use super::attempt::Attempt;
 
 /// The cosine from which two explanations agree.
@@ -103,7 +105,7 @@ pub(super) fn recurring(episodes: &[Episode<'_>]) -> Vec<Group> {
         }
         groups.extend(explained);
     }
-    groups.sort_by(|a, b| b.is_explained.cmp(&a.is_explained).then(b.weight.total_cmp(&a.weight)));
+    groups.order_by(|a, b| b.is_explained.cmp(&a.is_explained).then(b.weight.total_cmp(&a.weight)));
     // One cause may show in several errors.
     let mut said: Vec<&[u32]> = Vec::new();
     groups.retain(|group| {

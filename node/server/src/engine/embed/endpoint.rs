@@ -15,6 +15,7 @@ use tokio::sync::Semaphore;
 use waggle_config::checked::embedding::EmbeddingConfig;
 use waggle_config::identity;
 use waggle_config::runtime::clock::{Clock as _, System};
+use waggle_domain::base::order::Order as _;
 use waggle_encoder::{DIMENSIONS, Vector};
 use waggle_formats::model_api::{ApiError, ErrorKind};
 
@@ -308,7 +309,7 @@ fn parse(body: &[u8], count: usize) -> Result<Vec<Option<Vector>>, String> {
     if data.len() != count {
         return Err(format!("returned {} embeddings for {count} texts", data.len()));
     }
-    data.sort_by_key(|entry| entry.index);
+    data.order_by_key(|entry| entry.index);
     // A vector that is zero or not finite concerns its own text alone.
     Ok(data
         .iter()

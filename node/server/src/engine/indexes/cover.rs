@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::owner::PERSONAL;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
@@ -105,7 +106,7 @@ pub(crate) fn occupied_projects(rows: TenantRows<'_>, own: Option<Option<String>
         written_at: project.last_used_at,
     });
     let mut occupied: Vec<Occupied> = occupied.filter(|project| project.items > 0).collect();
-    occupied.sort_by_key(|project| Reverse(project.written_at));
+    occupied.order_by_key(|project| Reverse(project.written_at));
     Some(occupied)
 }
 
@@ -168,7 +169,7 @@ impl Engine {
                     let is_foreign = |project: &Occupied| {
                         permissions.is_some_and(|view| !view.allows_project(Right::Read, &project.key))
                     };
-                    projects.sort_by_cached_key(is_foreign);
+                    projects.order_by_cached_key(is_foreign);
                     foreign = projects.iter().filter(|project| is_foreign(project)).count();
                     let part = |project: Occupied| (Part::Project(project.key), project.items);
                     projects.into_iter().map(part).collect()

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::base::kind::{Kind, Role};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::scope::{Scope, name_key};
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
@@ -317,7 +318,7 @@ fn neighbours(
                 .nearest_stored(text, vector, &filter, limit, &|item| rows.vector(item))
         };
         let mut found: Vec<(Item, f32)> = probes.iter().flat_map(near).collect();
-        found.sort_by(|a, b| b.1.total_cmp(&a.1));
+        found.order_by(|a, b| b.1.total_cmp(&a.1));
         ids.extend(found.into_iter().filter_map(|(item, _)| match item {
             Item::Memory(id) => Some(id),
             Item::Turn(_) => None,

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use waggle_documents::{Inventory, corrected_pages, sources};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::section::SectionLocation;
@@ -111,7 +112,7 @@ fn pages_of(rows: TenantRows<'_>, inventory: Inventory) -> ListSourcesReply {
             status: page.status,
         });
     }
-    reply.pages.sort_by(|a, b| a.path.cmp(&b.path));
+    reply.pages.order_by(|a, b| a.path.cmp(&b.path));
     reply
 }
 
@@ -125,7 +126,7 @@ fn sections_of(rows: TenantRows<'_>, source: &Source, page: u64, now: Millis) ->
     let stored = Inventory::sections_of(rows, source, &[page]);
     let mut sections = Vec::from_iter(stored.into_iter().filter_map(|id| rows.memory(id)));
     // Before format 8 they had no positions, and were stored in their order.
-    sections.sort_by_cached_key(|memory| {
+    sections.order_by_cached_key(|memory| {
         (
             SectionLocation::of(memory).map(|place| place.position),
             memory.recorded_at,

@@ -2,6 +2,7 @@
 
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::ErasedId;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::governance::erasure::text::{ErasedText, TextHash};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::ErasedTextsReply;
@@ -102,7 +103,7 @@ pub(super) async fn list(caller: &Call, lift: &[u8]) -> Result<ErasedTextsReply,
         }
     }
     let mut stored = call.read(|_, rows| Ok(in_force(rows))).await?;
-    stored.sort_by_key(|record| record.erased_at);
+    stored.order_by_key(|record| record.erased_at);
     let records = stored.iter().map(|record| Record {
         id: record.id.bytes().to_vec(),
         erased_at: record.erased_at.0,

@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use waggle_domain::base::id::{MemoryId, Principal, TurnId};
 use waggle_domain::base::kind::Role;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::removal::RemovalCause;
 use waggle_domain::graph::transcript::Turn;
@@ -241,7 +242,7 @@ fn turns_of(rows: TenantRows<'_>, members: &[TurnId]) -> Vec<Turn> {
             all.extend(exchange(rows, &member));
         }
     }
-    all.sort_by_key(|turn| turn.turn_index);
+    all.order_by_key(|turn| turn.turn_index);
     all.dedup_by_key(|turn| turn.id);
     all
 }

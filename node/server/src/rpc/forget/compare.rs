@@ -6,6 +6,7 @@ use std::ops::Range;
 
 use futures::future::join_all;
 use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::order::Order as _;
 use waggle_domain::graph::speaker;
 use waggle_language::fragment::sentences;
 use waggle_language::wording::Wording;
@@ -158,7 +159,7 @@ impl Statements {
             }
             let by_words = partners.iter().map(|one| one.likeness_by_words(&sentence));
             let likeness = by_words.fold(0.0, f32::max);
-            partners.sort_by_key(|one| Reverse(one.shared(&sentence)));
+            partners.order_by_key(|one| Reverse(one.shared(&sentence)));
             let shared = partners[0].shared(&sentence);
             let statement = self.0.iter().position(|one| one.shared(&sentence) == shared);
             for partner in partners.into_iter().take(PARTNERS_MAX).filter(|_| likeness < 1.0) {
@@ -171,7 +172,7 @@ impl Statements {
                 statement: statement.unwrap_or_default(),
             });
         }
-        pairs.sort_by_key(|(shared, ..)| Reverse(*shared));
+        pairs.order_by_key(|(shared, ..)| Reverse(*shared));
         pairs.truncate(if by_meaning { EMBEDDED_MAX } else { 0 });
 
         let texts = BTreeSet::from_iter(pairs.iter().flat_map(|(.., texts)| texts.clone()));
@@ -186,7 +187,7 @@ impl Statements {
                 found[*position].likeness = found[*position].likeness.max(cosine(one, other));
             }
         }
-        found.sort_by(|a, b| b.likeness.total_cmp(&a.likeness));
+        found.order_by(|a, b| b.likeness.total_cmp(&a.likeness));
         found
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use waggle_domain::base::id::{MemoryId, TurnId};
 use waggle_domain::base::kind::{Kind, Role};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::owner::is_end_user;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::permissions::Right;
@@ -302,7 +303,7 @@ impl Plan {
         let start = &memory.content[..memory.content.floor_char_boundary(SEARCHED_BYTES_MAX)];
         let mut candidates = own_exchanges(call, vec![start.to_owned()], &mut self.exchanges).await?;
         for at in stored_at {
-            candidates.sort_by_key(|recorded| ((recorded.at.0 - at.0).abs(), std::cmp::Reverse(recorded.at)));
+            candidates.order_by_key(|recorded| ((recorded.at.0 - at.0).abs(), std::cmp::Reverse(recorded.at)));
             let nearest = candidates.iter().find(|recorded| {
                 // A later exchange with nearly the same words is the user's correction.
                 let could_store = recorded.began <= at.plus(CHAT_DELAY_MAX)

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use waggle_domain::base::order::Order as _;
 use waggle_language::fragment::sentences;
 use waggle_language::wording::Wording;
 
@@ -23,7 +24,7 @@ impl Quote {
                 .map(|range| Wording::of(&text[range]).into_request()),
         );
         all.retain(|sentence| sentence.word_count() > 0);
-        all.sort_by_key(|sentence| std::cmp::Reverse((sentence.terms.len(), sentence.word_count())));
+        all.order_by_key(|sentence| std::cmp::Reverse((sentence.terms.len(), sentence.word_count())));
         (!all.is_empty()).then_some(Self(all))
     }
 

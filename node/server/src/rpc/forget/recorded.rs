@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use waggle_domain::base::id::{Item, TurnId};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::permissions::Permissions;
 use waggle_recall::index::{Filter, Focus, IndexQuery, Items, Preferences, StateFilter};
@@ -108,7 +109,7 @@ async fn search(call: &Call, texts: Vec<String>, known: &Known) -> Result<Vec<Ar
                     all.extend(search_in(&reader, one, texts.clone(), known.clone()).await?);
                 }
             }
-            all.sort_by_key(|one| std::cmp::Reverse(one.at));
+            all.order_by_key(|one| std::cmp::Reverse(one.at));
             Ok(all)
         }
     }
@@ -187,7 +188,7 @@ async fn search_in(
                 }
             }
         }
-        all.sort_by_key(|one| std::cmp::Reverse(one.at));
+        all.order_by_key(|one| std::cmp::Reverse(one.at));
         Ok(all)
     });
     found.await

@@ -1,5 +1,6 @@
 //! A coding client's conversation has one home: the project that took its first message.
 
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::owner::{is_end_user, person_of};
 use waggle_domain::base::scope::Scope;
 use waggle_domain::graph::episode::is_conversation;
@@ -38,7 +39,7 @@ pub(in crate::rpc) async fn elsewhere(call: &Call, scope: &Scope) -> Result<Opti
         // A conversation that has entered a restricted project stays there, also when its log is imported.
         let is_narrower = |key: &String| person_of(key).is_none() && access.would_expose(key, &named);
         keys.retain(|key| !is_here || is_narrower(key));
-        keys.sort_by_key(|key| (person_of(key).is_none(), !is_narrower(key)));
+        keys.order_by_key(|key| (person_of(key).is_none(), !is_narrower(key)));
         let home = keys.iter().find_map(|key| session_in(key));
         // What is said in a restricted project must not follow its conversation to other readers.
         Ok(home.filter(|home| person_of(&named).is_some() || !access.would_expose(&named, home)))

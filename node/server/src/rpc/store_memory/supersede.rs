@@ -4,6 +4,7 @@ use waggle_config::limits::IDS_PER_CALL_MAX;
 use waggle_domain::base::handle::Handle;
 use waggle_domain::base::id::{Item, LinkId, MemoryId, TurnId};
 use waggle_domain::base::kind::{Kind, Relationship};
+use waggle_domain::base::order::Order as _;
 use waggle_domain::base::scope::{Scope, namespace_of};
 use waggle_domain::base::statement::Statement;
 use waggle_domain::governance::approval::Review;
@@ -335,7 +336,7 @@ pub(in crate::rpc) async fn possibly_outdated(
                 }
             }
         }
-        near.sort_by(|a, b| b.1.total_cmp(&a.1));
+        near.order_by(|a, b| b.1.total_cmp(&a.1));
         let named = near.into_iter().take(NAMED_MAX).map(|(old, cosine)| PossibleDuplicate {
             id: old.id.bytes().to_vec(),
             label: old.label,

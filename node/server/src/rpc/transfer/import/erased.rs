@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use waggle_domain::base::id::ErasedId;
+use waggle_domain::base::order::Order as _;
 
 use waggle_domain::base::scope::name_key;
 use waggle_domain::graph::record::Record;
@@ -21,7 +22,7 @@ impl LeftOut {
     /// The records that remain. The others are reported as apply would report them.
     pub(super) fn filter(&mut self, rows: TenantRows<'_>, mut records: Vec<Record>) -> Vec<Record> {
         // A link follows the memories at its ends.
-        records.sort_by_key(|record| matches!(record, Record::Link(_)));
+        records.order_by_key(|record| matches!(record, Record::Link(_)));
         records
             .into_iter()
             .filter_map(|record| self.kept(rows, record))
