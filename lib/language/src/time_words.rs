@@ -28,6 +28,8 @@ pub enum TimeOrder {
 pub struct TimeIntent {
     /// The period that is asked about, half open.
     pub period: Option<(Millis, Millis)>,
+    /// The period is given by name, as "on 12 May" is and "this week" is not. A text from any time may mention it.
+    pub names_date: bool,
     /// How hits of one topic are ordered.
     pub order: TimeOrder,
     /// Closed memories are included and marked.
@@ -268,11 +270,14 @@ impl Reader {
             (end, last) = (next + taken, Some(day));
         }
         let last = last?;
-        let is_relative =
-            is_in(list!("last this next yesterday today"), self.word(at)) || (at..end).any(|i| self.word(i) == "ago");
-        let from = if is_relative { self.today? } else { last };
+        let from = if self.is_relative(at, end) { self.today? } else { last };
         let (first, _) = when(&self.tokens, at, from, Direction::Backward)?.days?;
         (first <= last).then_some((first, last, end - at))
+    }
+
+    /// Whether the dates from `at` to `end` count from today.
+    fn is_relative(&self, at: usize, end: usize) -> bool {
+        is_in(list!("last this next yesterday today"), self.word(at)) || (at..end).any(|i| self.word(i) == "ago")
     }
 
     /// Whether the weekday at `at` is one of every week: "on Tuesday mornings", "where do we meet on Tuesday".
@@ -408,6 +413,9 @@ impl Reader {
                 let dates = self.dates(at + 1);
                 let is_range = matches!(word, "between" | "from");
                 let (first, last, taken) = dates.or_else(|| self.date(at + 1).filter(|_| !is_range))?;
+                if self.intent.period.is_none() {
+                    self.intent.names_date = !self.is_relative(at + 1, at + 1 + taken);
+                }
                 self.set(start_of(first), after(last))?;
                 Some(1 + taken)
             }

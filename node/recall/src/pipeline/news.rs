@@ -16,10 +16,17 @@ pub use list::List;
 const USUAL_PERIOD: i64 = 7 * Millis::DAY;
 
 /// The list for a blank query, and for one that has a period and no subject. Neither needs a search, whatever its other wordings are.
+///
+/// "On 12 May the auditors came" may have been stored in June. So a named date without items gets a search in place of an empty list.
 pub fn without_search(source: Source<'_>, request: &Request) -> Option<List> {
     let has_no_subject = || subject_terms(&candidates::without_time_words(request)).is_empty();
     let is_plain = request.query.trim().is_empty() || (request.period().is_some() && has_no_subject());
-    (is_plain && may_list(request)).then(|| list::of(&Context::new(source, request), request.period()))
+    if !is_plain || !may_list(request) {
+        return None;
+    }
+    let list = list::of(&Context::new(source, request), request.period());
+    let names_date = request.intent.names_date && request.bounds.is_none();
+    (!names_date || !list.recall.entries.is_empty()).then_some(list)
 }
 
 /// `None` if the search has answered the question, or nothing happened in its period.
