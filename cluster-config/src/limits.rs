@@ -138,6 +138,8 @@ bounds! {
     Tokens TOKEN_BUDGET_MIN = 200, costs "nothing";
     /// Default token budget.
     Tokens TOKEN_BUDGET_DEFAULT = 2_000, costs "8 KiB of response";
+    /// Default token budget of a search with other wordings, at the endpoint for agents.
+    Tokens TOKEN_BUDGET_REWORDED = 1_000, costs "4 KiB of response";
     /// Largest token budget.
     Tokens TOKEN_BUDGET_MAX = 20_000, costs "80 KiB of response";
     /// A cursor, as text.

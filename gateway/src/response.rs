@@ -192,6 +192,8 @@ pub(crate) struct Answer {
     pub(crate) is_weak: bool,
     /// The items are a list with notes before conversations; goes into the cursor.
     pub(crate) is_news: bool,
+    /// Replaces the default budget, where that depends on what was found.
+    pub(crate) token_budget: Option<usize>,
     /// What the lines are a part of.
     pub(crate) extent: Extent,
     /// Those of which lines may be left out, the most important first.

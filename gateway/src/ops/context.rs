@@ -87,6 +87,8 @@ pub(crate) struct Context<'a> {
     pub(super) scope: waggle_domain::base::scope::Scope,
     /// Whether the caller named a project, other than the connection's default.
     pub(super) names_project: bool,
+    /// Whether the caller named a token budget.
+    pub(super) names_budget: bool,
     /// The offset with which the argument `observed_at` was written.
     pub(super) utc_offset_minutes: i32,
     /// Where the previous page ended; None on the first page.

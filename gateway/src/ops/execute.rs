@@ -102,6 +102,7 @@ async fn run(
         drop_placeholders(&entry.fields, &mut arguments);
     }
     let names_project = is_given(&arguments, "project") && arguments.get("project") != defaults.get("project");
+    let names_budget = is_given(&arguments, "token_budget");
     add_defaults(entry, caller, defaults, &mut arguments);
     let asked_project = text_of(&arguments, "project").to_owned();
     let private = screening::screen(entry, &mut arguments)?;
@@ -141,6 +142,7 @@ async fn run(
             ..Scope::default()
         },
         names_project,
+        names_budget,
         format,
         utc_offset_minutes: arguments
             .get("observed_at")
@@ -192,7 +194,8 @@ async fn run(
     }
     Box::pin(attribution::add(&cx, &mut reply.answer)).await;
     let (link, counts_as_use) = (reply.answer.link.clone(), reply.answer.counts_as_use);
-    let mut content = match budget.and_then(|budget| usize::try_from(budget).ok()) {
+    let budget = budget.and_then(|budget| usize::try_from(budget).ok());
+    let mut content = match reply.answer.token_budget.or(budget) {
         Some(tokens) if entry.is_paginated() => paginate(&cx, reply.answer, tokens),
         Some(tokens) => reply.answer.fit(tokens, None),
         None if format == RecallFormat::Text => agent::confirm(&cx, reply.answer.complete()),

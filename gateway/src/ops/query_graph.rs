@@ -1,6 +1,6 @@
 use std::collections::BTreeSet;
 
-use waggle_config::limits::TOKEN_BUDGET_DEFAULT;
+use waggle_config::limits::{TOKEN_BUDGET_DEFAULT, TOKEN_BUDGET_REWORDED};
 use waggle_domain::governance::repositories::ALL;
 use waggle_language::passage::PassageFinder;
 use waggle_language::text::word_terms;
@@ -198,8 +198,15 @@ impl Operation for QueryGraph {
             .as_ref()
             .is_some_and(|walk| matches!(walk.position, Position::Offset(_)));
         let shows_first_lines = wants_thread && !skips_items;
+        // Other wordings bring the answer to the top, so fewer lines do. The node knows only later whether the query is a list.
+        let is_reworded = cx.call.is_agent && !cx.names_budget && queries.len() > 1 && !self.query.0.trim().is_empty();
+        let search_bytes = if is_reworded {
+            (TOKEN_BUDGET_REWORDED * BYTES_PER_TOKEN) as u32
+        } else {
+            self.paging.bytes()
+        };
         let request = wire::QueryRequest {
-            line_bytes_max: if shows_first_lines { self.paging.bytes() } else { 0 },
+            line_bytes_max: if shows_first_lines { search_bytes } else { 0 },
             json_bytes_max: if shows_hits_as_they_are { self.paging.bytes() } else { 0 },
             scope: Some(self.scope.into_wire()),
             query: self.query.0,
@@ -217,12 +224,8 @@ impl Operation for QueryGraph {
             shows_warnings: true,
             compact,
             excerpt_bytes: Some(self.paging.excerpt_bytes()),
-            thread_bytes: if wants_thread {
-                self.paging.bytes() / THREAD_ONE_IN
-            } else {
-                0
-            },
-            reply_bytes: if wants_thread { self.paging.bytes() } else { 0 },
+            thread_bytes: if wants_thread { search_bytes / THREAD_ONE_IN } else { 0 },
+            reply_bytes: if wants_thread { search_bytes } else { 0 },
             parses_query: true,
             // Whoever names a larger budget or an order wants the whole series.
             folds_repeats: wants_thread && self.paging.bytes() as usize <= BYTES_PER_TOKEN * TOKEN_BUDGET_DEFAULT,
@@ -311,6 +314,8 @@ impl Operation for QueryGraph {
             notes.push(how.to_owned());
         }
         notes.extend(super::threads::note_on_gaps(&found.threads));
+        let is_list = found.is_news || found.total.is_some() || lists_work;
+        let reply_bytes = if is_list { self.paging.bytes() } else { search_bytes } as usize;
         let mut items = cx.unseen(items(
             &found,
             &passages,
@@ -318,7 +323,7 @@ impl Operation for QueryGraph {
             Layout {
                 order: self.order,
                 compact,
-                whole_bytes: self.paging.bytes() as usize,
+                whole_bytes: reply_bytes,
             },
         ));
         items.extend(closest(&found, &passages, reader));
@@ -336,6 +341,7 @@ impl Operation for QueryGraph {
         reply.answer.passages = passages;
         reply.answer.is_weak = found.weak;
         reply.answer.is_news = found.is_news;
+        reply.answer.token_budget = Some(reply_bytes / BYTES_PER_TOKEN);
         reply.answer.more = (compact && found.more) || found.memories_beyond + found.turns_beyond > 0;
         reply.answer.beyond = Left {
             nodes: u16::try_from(found.memories_beyond).unwrap_or(u16::MAX),
