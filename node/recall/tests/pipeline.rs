@@ -192,7 +192,7 @@ fn what_a_caller_may_not_read_changes_no_meaning() {
         let recall = tenant.recall(&request("where are the atlases"), Some(&permissions));
         let entries = recall.entries.iter().chain(&recall.closest);
         entries
-            .map(|entry| (entry.hit.item, entry.hit.parts.dense))
+            .map(|entry| (entry.hit.item, entry.hit.meaning))
             .collect::<Vec<_>>()
     };
     assert!(!meanings(0).is_empty());

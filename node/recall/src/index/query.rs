@@ -7,7 +7,7 @@ use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::time::Millis;
 
-use crate::rank::{Parts, Tuning};
+use crate::rank::Tuning;
 
 /// A question.
 #[derive(Clone, Copy, Debug)]
@@ -227,8 +227,8 @@ pub struct Hit {
     pub dense_rank: Option<u32>,
     /// Words of the query that it contains, as in the query's analysis; filled for explanations.
     pub matched_terms: Vec<String>,
-    /// What the score is made of.
-    pub parts: Parts,
+    /// [`crate::rank::score::Similarity::meaning`]; None without a vector.
+    pub meaning: Option<f32>,
     /// Which of a search's wordings ranked it best.
     pub wording: usize,
 }
@@ -246,7 +246,7 @@ impl Hit {
             cosine: None,
             dense_rank: None,
             matched_terms: Vec::new(),
-            parts: Parts::default(),
+            meaning: None,
             wording: 0,
         }
     }

@@ -12,14 +12,13 @@ use super::meaning::Pool;
 use super::query::{IndexAnswer, IndexQuery};
 use super::scoring::{CLOSEST_MAX, JUDGED_HITS, Scorer};
 use super::search::{ByWords, Segment};
-use crate::rank::score::Similarity;
 
 /// What a score depends on in other segments.
 #[derive(Clone, Copy)]
 pub(super) struct Overall<'a> {
     pub(super) best_meaning: f32,
-    /// The best of all that was said in a conversation.
-    pub(super) best_said: Option<Similarity>,
+    /// The best words of all that was said in a conversation.
+    pub(super) best_said: f32,
     /// The speaker whom the query names, if it names exactly one.
     pub(super) speaker: Option<&'a str>,
     /// False if the query asks what the assistant said.
@@ -31,6 +30,8 @@ pub(super) struct Overall<'a> {
 pub(super) struct Place {
     pub(super) superseded: bool,
     pub(super) score: f32,
+    /// Orders the memories that have the score of one message.
+    pub(super) own_score: f32,
     pub(super) age: Age,
 }
 
@@ -40,7 +41,8 @@ impl Place {
         let by_score = self
             .superseded
             .cmp(&other.superseded)
-            .then(other.score.total_cmp(&self.score));
+            .then(other.score.total_cmp(&self.score))
+            .then(other.own_score.total_cmp(&self.own_score));
         by_score.then(self.age.cmp(&other.age))
     }
 }
@@ -66,7 +68,7 @@ pub(super) fn rank(
     let nearest = pools.iter().flat_map(|pool| &pool.nearest);
     let overall = Overall {
         best_meaning: nearest.fold(0.0, |best, (meaning, _)| f32::max(best, *meaning)),
-        best_said: scorers.iter().filter_map(Scorer::best_said).reduce(Similarity::max),
+        best_said: scorers.iter().map(Scorer::best_said).fold(0.0, f32::max),
         speaker: speakers.first().copied().filter(|_| speakers.len() == 1),
         prefers_user: !asks_about_assistant(query.text),
     };

@@ -16,7 +16,6 @@ use super::query::{Hit, IndexQuery};
 use super::ranking::{Overall, Place};
 use super::scratch::Scratch;
 use crate::lexical::bit;
-use crate::rank::Parts;
 use crate::rank::score::{Signals, Similarity, score};
 
 /// Terms of a document whose vector reflects each of them.
@@ -45,6 +44,8 @@ struct Scored {
     slot: u32,
     cosine: Option<f32>,
     score: f32,
+    /// Its score before it was merged with its turns.
+    own_score: f32,
     superseded: bool,
 }
 
@@ -55,9 +56,24 @@ impl<'a> Scorer<'a> {
         numbers.map(|speaker| index.names.speakers.name(speaker))
     }
 
-    pub(super) fn best_said(&self) -> Option<Similarity> {
-        let said = self.candidates().filter(|(slot, _)| self.conversation(*slot).is_some());
-        said.map(|(slot, _)| self.similarity(slot)).reduce(Similarity::max)
+    pub(super) fn best_said(&self) -> f32 {
+        self.best_words_by_conversation().into_values().fold(0.0, f32::max)
+    }
+
+    /// A few words that were cut out of a turn match better than the turn does, but say nothing more about its conversation.
+    fn best_words_by_conversation(&self) -> BTreeMap<(u32, u32), f32> {
+        let mut all = BTreeMap::new();
+        for (slot, _) in self.candidates() {
+            let words = self.scratch.words[slot];
+            if words > 0.0
+                && let Some(conversation) = self.conversation(slot)
+                && !self.is_part_of_a_turn(slot)
+            {
+                let best = all.entry(conversation).or_insert(words);
+                *best = words.max(*best);
+            }
+        }
+        all
     }
 
     /// A few plain words in common are no match where the vectors disagree: "which shampoo should I use" and "We use
@@ -138,6 +154,7 @@ impl<'a> Scorer<'a> {
         let mut scored = self.scored(overall, |_, _| true);
         for one in &mut scored {
             one.score = self.similarity(one.slot as usize).combined(self.query.tuning);
+            one.own_score = one.score;
         }
         scored.sort_unstable_by(|a, b| self.order(a, b));
         self.merge(scored, CLOSEST_MAX)
@@ -170,14 +187,8 @@ impl<'a> Scorer<'a> {
     /// The candidates that `is_hit` accepts, best first.
     fn scored(&self, overall: Overall<'_>, is_hit: impl Fn(&Signals, Option<f32>) -> bool) -> Vec<Scored> {
         let (index, columns, query) = (self.index, &self.index.columns, self.query);
-        let mut best: BTreeMap<(u32, u32), Similarity> = BTreeMap::new();
-        for (slot, _) in self.candidates() {
-            if let Some(conversation) = self.conversation(slot) {
-                let own = self.similarity(slot);
-                let best = best.entry(conversation).or_insert(own);
-                *best = best.max(own);
-            }
-        }
+        let ordering = query.tuning.for_ordering(self.terms.words);
+        let best_words = self.best_words_by_conversation();
         let named = overall.speaker.and_then(|name| index.names.speakers.find(name));
         let session = index.names.sessions.find(query.prefer.session).filter(|n| *n != 0);
         let agent = index.names.agents.find(query.prefer.agent_key).filter(|n| *n != 0);
@@ -191,26 +202,20 @@ impl<'a> Scorer<'a> {
         let mut scored = Vec::with_capacity(self.pool.slots.len());
         for (slot, cosine) in self.candidates() {
             let (own, flags) = (self.similarity(slot), columns.flags[slot]);
-            let around = index.around(slot, &self.scratch.passes);
+            let [_, previous, ..] = index.around(slot, &self.scratch.passes);
             // A reply shares its hit with the question anyway, and the words of a long turn need not be those of its question.
             let asks_briefly = |before: &u32| {
                 columns.flags[*before as usize] & (flag::ENDS_WITH_QUESTION | flag::LONG) == flag::ENDS_WITH_QUESTION
             };
-            let question = around[1].filter(asks_briefly).filter(|_| flags & flag::SECONDARY == 0);
-            let conversation = match self.conversation(slot) {
-                Some(conversation) => best[&conversation],
-                None => overall.best_said.map_or(own, |best| best.max(own)),
+            let question = previous.filter(asks_briefly).filter(|_| flags & flag::SECONDARY == 0);
+            let conversation_words = match self.conversation(slot) {
+                Some(conversation) => best_words.get(&conversation).copied().unwrap_or(0.0),
+                None => overall.best_said.max(own.words),
             };
-            let peers = around.into_iter().flatten().map(|near| near as usize);
-            let peers = peers.filter(|near| (columns.flags[*near] ^ flags) & flag::SECONDARY == 0);
-            let neighbour = peers
-                .map(|near| self.similarity(near).combined(query.tuning))
-                .reduce(f32::max);
             let signals = Signals {
                 own,
-                conversation,
+                conversation_words,
                 question_words: question.map_or(0.0, |before| self.scratch.words[before as usize]),
-                neighbour: neighbour.unwrap_or(own.combined(query.tuning)),
                 named: named.is_some_and(|speaker| self.is_by(slot, speaker)),
                 answers: asks & flags != 0,
                 same_polarity: analysis.negated && flags & flag::NEGATED != 0,
@@ -229,10 +234,12 @@ impl<'a> Scorer<'a> {
                     .contains(&columns.kind[slot])
                 && self.is_part_of_a_turn(slot);
             if !is_left_out && is_hit(&signals, cosine) {
+                let score = score(&signals, query.now, &ordering);
                 scored.push(Scored {
                     slot: slot as u32,
                     cosine,
-                    score: score(&signals, query.now, query.tuning),
+                    score,
+                    own_score: score,
                     superseded: self.is_superseded(slot),
                 });
             }
@@ -245,6 +252,7 @@ impl<'a> Scorer<'a> {
         Place {
             superseded: one.superseded,
             score: one.score,
+            own_score: one.own_score,
             age: self.index.columns.age(one.slot),
         }
     }
@@ -252,7 +260,8 @@ impl<'a> Scorer<'a> {
     /// The order of [`Place`]s, without reading the columns unless there is a tie.
     fn order(&self, a: &Scored, b: &Scored) -> Ordering {
         let by_score = a.superseded.cmp(&b.superseded).then(b.score.total_cmp(&a.score));
-        by_score.then_with(|| self.index.columns.tie(a.slot, b.slot))
+        let by_own_score = by_score.then(b.own_score.total_cmp(&a.own_score));
+        by_own_score.then_with(|| self.index.columns.tie(a.slot, b.slot))
     }
 
     /// Whether a speaker said it: a turn of theirs, or a memory that came from one.
@@ -284,6 +293,9 @@ impl<'a> Scorer<'a> {
 
     /// One hit for a memory and the turns it came from: the memory, with the better score of the two. A turn with several
     /// memories lends its score to the best of them only; else one utterance would fill the answer.
+    ///
+    /// Some fragment of a few words resembles any long query. So an extracted memory scores no more than its best turn, and no more than
+    /// the last hit if none of its turns is a hit.
     fn merge(&self, scored: Vec<Scored>, limit: usize) -> Vec<(Place, Hit)> {
         let columns = &self.index.columns;
         let turn_at = |place: usize| match columns.item[scored[place].slot as usize] {
@@ -294,16 +306,21 @@ impl<'a> Scorer<'a> {
         let places: HashMap<TurnId, usize> = places.collect();
         let mut is_taken = vec![false; scored.len()];
         let mut merged: Vec<(Scored, Vec<TurnId>)> = Vec::with_capacity(scored.len());
+        let lowest = scored.iter().map(|one| one.score).fold(f32::INFINITY, f32::min);
         for one in &scored {
             let sources = columns.source_turns(one.slot as usize).iter();
             let mut sources: Vec<usize> = sources.filter_map(|turn| places.get(turn).copied()).collect();
             sources.retain(|at| !self.is_note_on(one.slot as usize, scored[*at].slot as usize));
             sources.sort_unstable();
             sources.dedup();
+            let mut own = one.score;
+            if self.is_part_of_a_turn(one.slot as usize) {
+                own = own.min(sources.iter().map(|at| scored[*at].score).fold(lowest, f32::max));
+            }
             let unclaimed = sources
                 .iter()
                 .filter(|at| !std::mem::replace(&mut is_taken[**at], true));
-            let score = unclaimed.map(|at| scored[*at].score).fold(one.score, f32::max);
+            let score = unclaimed.map(|at| scored[*at].score).fold(own, f32::max);
             merged.push((
                 Scored { score, ..*one },
                 sources.into_iter().filter_map(turn_at).collect(),
@@ -335,12 +352,7 @@ impl<'a> Scorer<'a> {
             superseded: one.superseded,
             bm25: self.scratch.words[slot],
             cosine,
-            parts: Parts {
-                lexical: self.scratch.words[slot],
-                dense: self.meaning(slot),
-                boost: 1.0,
-                ..Parts::default()
-            },
+            meaning: self.meaning(slot),
             ..Hit::implied(self.index.columns.item[one.slot as usize], one.score)
         }
     }

@@ -37,7 +37,7 @@ pub(super) fn branch_of(cx: &Context<'_>, turn: TurnId) -> String {
 
 /// How well the item itself matches, whatever surrounds it.
 pub(super) fn similarity(cx: &Context<'_>, hit: &Hit) -> f32 {
-    Similarity::new(hit.parts.dense, hit.bm25, cx.tuning).combined(cx.tuning)
+    Similarity::new(hit.meaning, hit.bm25, cx.tuning).combined(cx.tuning)
 }
 
 pub(super) fn rank(cx: &Context<'_>, query: &str, hits: &mut [Hit]) {

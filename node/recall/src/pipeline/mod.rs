@@ -143,8 +143,7 @@ struct Query<'a> {
 ///
 /// `queries` come from [`wordings::join`], and there is at least one. Each has its own ranking and order in time, and they share a page.
 pub fn search(source: Source<'_>, queries: &[Request]) -> Searched {
-    let of_joined = source.tuning.for_joined_wordings();
-    let contexts = Context::of_each(source, queries, &of_joined);
+    let contexts = Context::of_each(source, queries);
 
     // Rank.
     let mut groups = Vec::new();

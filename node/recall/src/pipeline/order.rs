@@ -130,7 +130,7 @@ fn newest_of_writer_first(cx: &Context<'_>, hits: &mut [Hit]) {
 /// states, which may be worded less like it and rank last as superseded.
 fn same_topic(cx: &Context<'_>, hits: &[Hit]) -> Vec<usize> {
     let tuning = cx.tuning;
-    let similarity = |hit: &Hit| Similarity::new(hit.parts.dense, hit.parts.lexical, tuning).combined(tuning);
+    let similarity = |hit: &Hit| Similarity::new(hit.meaning, hit.bm25, tuning).combined(tuning);
     let best = &hits[0];
     let share = |of_best: f32| of_best - of_best.abs() * (1.0 - tuning.topic_score_share);
     let is_close = |hit: &Hit| similarity(hit) >= share(similarity(best)) && hit.score >= share(best.score);
@@ -144,7 +144,7 @@ fn same_topic(cx: &Context<'_>, hits: &[Hit]) -> Vec<usize> {
         let is_replaced =
             matches!((hit.item, best.item), (Item::Memory(id), Item::Memory(by)) if replaced_by(cx, id, by));
         let near = || Some(cosine(vector.as_ref()?, &cx.rows.vector(hit.item)?));
-        let has_the_words = hit.parts.lexical >= share(share(best.parts.lexical));
+        let has_the_words = hit.bm25 >= share(share(best.bm25));
         is_replaced || has_the_words && near().is_some_and(|near| near >= tuning.earlier_state_cosine)
     };
     let looked_at = (0..hits.len()).filter(|at| *at < TOPIC_MAX || hits[*at].superseded);

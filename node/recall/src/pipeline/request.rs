@@ -46,9 +46,7 @@ pub struct Request {
     pub query: String,
     /// The query's embedding.
     pub vector: Option<Vector>,
-    /// Whether the words and the vector are those of several wordings.
-    pub is_joined: bool,
-    /// The first of those wordings.
+    /// The first wording, if the words and the vector are those of several.
     pub question: String,
     /// What Qdrant proposed for the vector, for an index without vectors.
     pub candidates: Option<Arc<Candidates>>,
@@ -155,7 +153,6 @@ impl Request {
         Self {
             query: query.to_owned(),
             vector: None,
-            is_joined: false,
             question: query.to_owned(),
             candidates: None,
             as_of: intent.as_of,
@@ -303,15 +300,14 @@ impl<'a> Context<'a> {
         Self::with_purpose(source, request, Purpose::Search)
     }
 
-    /// One for each query of a search. `of_joined` is the tuning of a query that joins several wordings.
-    pub(super) fn of_each(source: Source<'a>, queries: &'a [Request], of_joined: &'a Tuning) -> Vec<Self> {
+    /// One for each query of a search.
+    pub(super) fn of_each(source: Source<'a>, queries: &'a [Request]) -> Vec<Self> {
         let caches = Rc::default();
         let mut all = Vec::new();
         for query in queries {
-            let tuning = if query.is_joined { of_joined } else { source.tuning };
             all.push(Self {
                 caches: Rc::clone(&caches),
-                ..Self::new(Source { tuning, ..source }, query)
+                ..Self::new(source, query)
             });
         }
         all

@@ -66,7 +66,6 @@ fn joined(group: &[Request]) -> Request {
     if group.len() > 1 {
         query.query = Vec::from_iter(group.iter().map(|one| one.query.as_str())).join(" ");
         query.vector = mean(group.iter().filter_map(|one| one.vector.as_ref()));
-        query.is_joined = true;
     }
     query
 }
@@ -187,7 +186,7 @@ mod tests {
         assert_eq!(texts(&[("a", &[0]), ("b", &[1]), ("c", &[0, 1])]), ["a b c"]);
         let joined = join(vec![wording("a", &[0, 1]), wording("b", &[0, 2])]).remove(0);
         let vector = joined.vector.unwrap();
-        assert!(joined.is_joined && (cosine(&vector, &vector) - 1.0).abs() < 0.01);
+        assert!((cosine(&vector, &vector) - 1.0).abs() < 0.01);
         assert_eq!(vector.components[..4], [127, 64, 64, 0]);
     }
 

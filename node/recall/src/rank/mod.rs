@@ -6,5 +6,4 @@ pub mod durability;
 pub mod score;
 pub mod tuning;
 
-pub use score::Parts;
 pub use tuning::Tuning;

@@ -24,14 +24,6 @@ impl Similarity {
         }
     }
 
-    /// The better of each part.
-    pub fn max(self, other: Self) -> Self {
-        Self {
-            meaning: self.meaning.max(other.meaning),
-            words: self.words.max(other.words),
-        }
-    }
-
     /// Both parts as one number.
     pub fn combined(self, tuning: &Tuning) -> f32 {
         tuning.dense_weight * self.meaning + tuning.lexical_weight * self.words
@@ -43,12 +35,10 @@ impl Similarity {
 pub struct Signals {
     /// Of the item itself.
     pub own: Similarity,
-    /// The best in its conversation. An item outside conversations competes as if it were in the best one.
-    pub conversation: Similarity,
+    /// The best words in its conversation. An item outside conversations competes as if it were in the best one.
+    pub conversation_words: f32,
     /// The words of the preceding turn, if that ends with a question.
     pub question_words: f32,
-    /// The best combined similarity among the adjacent turns of the same role; its own if it has none.
-    pub neighbour: f32,
     /// Said by the one speaker whom the query names.
     pub named: bool,
     /// Has a date and the query asks when, or a number and it asks how many.
@@ -71,11 +61,9 @@ pub struct Signals {
 
 /// Higher is better; a good match scores about 1.
 pub fn score(signals: &Signals, now: Millis, tuning: &Tuning) -> f32 {
-    let Signals { own, conversation, .. } = signals;
+    let own = signals.own;
     let context = tuning.question_weight * (signals.question_words - own.words).max(0.0)
-        + tuning.neighbour_weight * signals.neighbour
-        + tuning.conversation_meaning_weight * conversation.meaning
-        + tuning.conversation_words_weight * conversation.words;
+        + tuning.conversation_words_weight * signals.conversation_words;
     let added = [
         (signals.named, tuning.speaker_bonus),
         (signals.answers, tuning.answer_bonus),
@@ -95,21 +83,6 @@ pub fn score(signals: &Signals, now: Millis, tuning: &Tuning) -> f32 {
     sum + sum.abs() * (factor * recency * tuning.confidence_factor(signals.confidence) - 1.0)
 }
 
-/// What a score is made of.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Parts {
-    /// [`Similarity::words`].
-    pub lexical: f32,
-    /// [`Similarity::meaning`]; None without a vector.
-    pub dense: Option<f32>,
-    /// Always 0.
-    pub lexical_spread: f32,
-    /// Always 0.
-    pub dense_spread: f32,
-    /// Always 1.
-    pub boost: f32,
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -118,9 +91,8 @@ mod tests {
         let own = Similarity { meaning, words };
         Signals {
             own,
-            conversation: own,
+            conversation_words: words,
             question_words: 0.0,
-            neighbour: 0.0,
             named: false,
             answers: false,
             same_polarity: false,
@@ -144,6 +116,15 @@ mod tests {
     }
 
     #[test]
+    fn a_long_query_needs_a_smaller_share_of_its_words() {
+        let words_lead = |query_words| {
+            let tuning = Tuning::default().for_ordering(query_words);
+            score(&plain(0.2, 0.25), Millis(0), &tuning) > score(&plain(0.5, 0.0), Millis(0), &tuning)
+        };
+        assert!(!words_lead(5) && words_lead(20));
+    }
+
+    #[test]
     fn context_and_role_order_equal_matches() {
         let base = plain(0.3, 0.1);
         let changed = |change: fn(&mut Signals)| {
@@ -152,7 +133,7 @@ mod tests {
             of(signals)
         };
         assert!(changed(|signals| signals.question_words = 0.8) > of(base));
-        assert!(changed(|signals| signals.conversation.meaning = 0.7) > of(base));
+        assert!(changed(|signals| signals.conversation_words = 0.7) > of(base));
         assert!(changed(|signals| signals.secondary = true) < of(base));
         let preferred = changed(|signals| signals.same_session = true);
         assert!(of(base) < preferred && preferred < of(plain(0.33, 0.1)));

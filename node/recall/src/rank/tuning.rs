@@ -20,14 +20,21 @@ macro_rules! tuning {
     };
 }
 
+/// The length of the queries that the weights were fitted on.
+const FITTED_QUERY_WORDS: f32 = 5.0;
+
 impl Tuning {
-    /// For a query that joins several wordings. No text has the words of all, so the share that a text has counts twice.
+    /// The weights that order the hits of a query of so many words.
+    ///
+    /// No text has all words of a long query, so the share that the best text has shrinks, and meaning alone would decide. Thresholds are
+    /// absolute, and keep the plain weights.
     #[must_use]
-    pub fn for_joined_wordings(&self) -> Self {
+    pub(crate) fn for_ordering(&self, query_words: usize) -> Self {
+        let factor = (query_words.max(1) as f32 / FITTED_QUERY_WORDS).sqrt();
         Self {
-            lexical_weight: 2.0 * self.lexical_weight,
-            conversation_words_weight: 2.0 * self.conversation_words_weight,
-            question_weight: 2.0 * self.question_weight,
+            lexical_weight: factor * self.lexical_weight,
+            conversation_words_weight: factor * self.conversation_words_weight,
+            question_weight: factor * self.question_weight,
             ..self.clone()
         }
     }
@@ -63,10 +70,6 @@ tuning! {
     meaning_per_words: f32 = 0.5,
     /// Share of the preceding question's words that its answer inherits: an answer rarely repeats the question.
     question_weight: f32 = 0.6,
-    /// Weight of the best adjacent turn of the same role.
-    neighbour_weight: f32 = 0.15,
-    /// Weight of the best meaning in the item's conversation.
-    conversation_meaning_weight: f32 = 0.2,
     /// Weight of the best words in the item's conversation.
     conversation_words_weight: f32 = 0.35,
     /// Added for the one speaker whom the query names. Never a filter: the evidence may be another speaker's.
@@ -169,17 +172,6 @@ tuning! {
     outdated_quote_cosine: f32 = 0.5,
     /// Cosine from which a write names a stored memory as possibly outdated.
     outdated_memory_cosine: f32 = 0.6,
-    /// Durability below which an assistant's statement is narration, and is not stored as a memory.
-    narration_durability: f32 = 0.1,
-
-    /// Has no effect; kept for programs that set it.
-    lexical_spread: [f32; 4] = [0.2, 0.4, 0.4, 0.2],
-    /// Has no effect; kept for programs that set it.
-    dense_spread: [f32; 4] = [0.1, 0.25, 0.25, 0.1],
-    /// Has no effect; see [`Self::speaker_bonus`].
-    speaker_boost: f32 = 1.12,
-    /// Has no effect; see [`Self::answer_bonus`].
-    answer_boost: f32 = 1.15,
 }
 
 impl Tuning {

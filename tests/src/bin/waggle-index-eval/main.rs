@@ -141,7 +141,9 @@ fn run(arguments: Vec<String>) -> Result<(), Failure> {
                 let mark = if gold.contains(name.as_str()) { '*' } else { ' ' };
                 println!(
                     "{mark} {name:8} {:.3} {:?} {:?}",
-                    hit.score, hit.matched_terms, hit.parts
+                    hit.score,
+                    hit.matched_terms,
+                    (hit.bm25, hit.meaning)
                 );
             }
         }
@@ -306,23 +308,16 @@ impl Figures {
 
 fn set(tuning: &mut Tuning, assignment: &str) -> Result<(), Failure> {
     let (name, value) = assignment.split_once('=').ok_or("--set name=value")?;
-    let numbers = value.split(',').map(str::parse).collect::<Result<Vec<f32>, _>>()?;
-    let number = *numbers.first().ok_or("no value")?;
-    let four = || <[f32; 4]>::try_from(numbers.as_slice()).map_err(|_| "four numbers, please");
+    let number: f32 = value.parse()?;
     match name {
         "k1" => tuning.k1 = number,
         "b" => tuning.b = number,
         "written_form_weight" => tuning.written_form_weight = number,
         "lexical_weight" => tuning.lexical_weight = number,
         "dense_weight" => tuning.dense_weight = number,
-        "lexical_spread" => tuning.lexical_spread = four()?,
-        "dense_spread" => tuning.dense_spread = four()?,
-        "speaker_boost" => tuning.speaker_boost = number,
-        "answer_boost" => tuning.answer_boost = number,
         "speaker_bonus" => tuning.speaker_bonus = number,
         "answer_bonus" => tuning.answer_bonus = number,
         "question_weight" => tuning.question_weight = number,
-        "conversation_meaning_weight" => tuning.conversation_meaning_weight = number,
         "conversation_words_weight" => tuning.conversation_words_weight = number,
         "meaning_per_words" => tuning.meaning_per_words = number,
         "meaning_floor" => tuning.meaning_floor = number,
