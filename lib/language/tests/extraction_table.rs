@@ -3,10 +3,12 @@
 //! `id | user | assistant | memories | links`. A line break in a message is written `\n`. Memories are parted by ` ; `:
 //! a letter for the kind (D F P C E Q N), tags it must have, `!tag` for tags it must not have, and `weak`,
 //! `due=DATE`, `from=DATE`, `label="..."`, `content="..."`. Links: `source relationship target [weak]`, exactly these.
+//!
+//! An answer yields no memory. Its rules remain for finding the passages of what earlier releases extracted, and keep their rows.
 
 use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_domain::base::time::Millis;
-use waggle_language::extract::{Draft, ExtractInput, Extraction, decompose, extract};
+use waggle_language::extract::{Draft, ExtractInput, Extraction, Speaker, decompose, extract, extract_as_released};
 use waggle_language::read::{PairOutcome, StatementInput, compare, read_statement};
 
 /// Wednesday, 10 February 2027, 12:00 UTC.
@@ -38,7 +40,7 @@ E19 | I think we should probably go with Redis. | | N hedged weak |
 E20 | Unless the team objects, let's use Terraform. | | N conditional weak |
 E20 | If traffic doubles we should move to Kafka. | | N conditional weak |
 E21 | We will migrate to Kubernetes in Q3. | | D planned choice:kubernetes due=2027-09-30 |
-E22 | What database should we use? | You could use SQLite. | Q ; N suggestion speaker:assistant choice:sqlite weak | 1 relates_to 0 weak
+E22 | What database should we use? | You could use SQLite. | Q ; N suggestion speaker:assistant choice:sqlite weak |
 E23 | I'd like to know if it is raining | | Q |
 E24 | What should we do? | I'll remember that we use PostgreSQL. We decided to use Redis for caching. | D cache choice:redis speaker:assistant |
 E25 | JWT tokens expire in 15 minutes. | | F label="JWT expiry" |
@@ -100,7 +102,7 @@ E18 | We got rid of Elasticsearch. | | D negated choice:elasticsearch |
 E19 | Perhaps we could try Svelte. | | N hedged weak |
 E20 | If the tests pass we will release on Monday. | | N conditional weak |
 E21 | We are going to move to Fargate next quarter. | | D planned choice:fargate due=2027-06-30 |
-E22 | Which queue should we pick? | I'd recommend RabbitMQ. | Q ; N suggestion choice:rabbitmq weak | 1 relates_to 0 weak
+E22 | Which queue should we pick? | I'd recommend RabbitMQ. | Q ; N suggestion choice:rabbitmq weak |
 E23 | Do we still support Internet Explorer? | | Q |
 E25 | The upload limit is 25 MB. | | F label="Upload limit" |
 E25 | Passwords expire after 90 days. | | F label="Passwords expiry" |
@@ -281,13 +283,21 @@ fn problems(table: &str, run: impl Fn(&str, &str) -> Extraction) -> Vec<(String,
     wrong
 }
 
-fn observe(user: &str, assistant: &str) -> Extraction {
-    extract(&ExtractInput {
-        user_message: user,
-        assistant_response: assistant,
+fn said(message: &str) -> ExtractInput<'_> {
+    ExtractInput {
+        message,
         author: AUTHOR,
         observed_at: NOW,
-    })
+    }
+}
+
+/// The message's memories, and then those that earlier releases took from the answer.
+fn observe(user: &str, assistant: &str) -> Extraction {
+    let mut found = extract(&said(user));
+    found
+        .drafts
+        .extend(extract_as_released(&said(assistant), Speaker::Assistant).drafts);
+    found
 }
 
 fn assert_none(wrong: Vec<(String, String)>) {
@@ -319,6 +329,32 @@ fn every_row_of_the_table_has_its_memories_and_links() {
 fn other_rows_of_the_same_kinds_have_their_memories_and_links() {
     assert_none(problems(VARIANTS, observe));
     assert_none(problems(MANY, observe));
+}
+
+#[test]
+fn a_clause_with_a_mask_yields_no_memory_and_no_suggestion() {
+    for message in [
+        "The carrier key is [REDACTED:credentials]",
+        "My phone number is [REDACTED:phone].",
+        "The courier lives at [REDACTED:erased] in Leeds.",
+        "We decided to use [REDACTED:customer_name] for billing.",
+        "Always sign releases with [REDACTED:credentials].",
+    ] {
+        assert_eq!(extract(&said(message)).drafts, [], "{message}");
+        assert_eq!(waggle_language::extract::unextracted_sentences(message, NOW), [""; 0]);
+    }
+    let mixed = said("The carrier key is [REDACTED:credentials]. I prefer dark mode [at night].");
+    let found = extract(&mixed).drafts;
+    assert!(
+        found.len() == 1 && found[0].content.starts_with("I prefer dark mode"),
+        "{found:?}"
+    );
+    // Somebody may have deleted what an earlier release made of it.
+    assert!(
+        extract_as_released(&mixed, Speaker::User).drafts[0]
+            .content
+            .starts_with("The carrier key")
+    );
 }
 
 /// What the first draft of `said` does to a stored statement.

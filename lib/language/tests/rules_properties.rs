@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::time::Millis;
 use waggle_domain::state::command::DRAFTS_PER_TURN_MAX;
-use waggle_language::extract::{ExtractInput, Extraction, decompose, extract};
+use waggle_language::extract::{ExtractInput, Extraction, Speaker, decompose, extract, extract_as_released};
 use waggle_language::read::{PairOutcome, StatementInput, blocking_gates, compare, read_statement};
 use waggle_language::time_words::interpret;
 
@@ -23,24 +23,21 @@ fn input<'a>(content: &'a str, author: &'a str, kind: Kind) -> StatementInput<'a
     }
 }
 
-fn observe(user: &str, assistant: &str) -> Extraction {
-    extract(&ExtractInput {
-        user_message: user,
-        assistant_response: assistant,
+fn said(message: &str) -> ExtractInput<'_> {
+    ExtractInput {
+        message,
         author: "key:a",
         observed_at: NOW,
-    })
+    }
 }
 
-fn check_extraction(found: &Extraction, user: &str, assistant: &str) {
-    use waggle_language::extract::Speaker;
+fn observe(message: &str) -> Extraction {
+    extract(&said(message))
+}
+
+fn check_extraction(found: &Extraction, text: &str) {
     assert!(found.drafts.len() <= DRAFTS_PER_TURN_MAX);
     for draft in &found.drafts {
-        let text = if draft.speaker == Speaker::User {
-            user
-        } else {
-            assistant
-        };
         let said = text.get(draft.span.0..draft.span.1);
         assert!(said.is_some_and(|s| !s.is_empty()), "span {:?} of {text:?}", draft.span);
         assert!(
@@ -155,9 +152,10 @@ proptest! {
 
     #[test]
     fn any_text_is_extracted_without_panic_and_with_true_spans(user in texts(), assistant in texts()) {
-        let found = observe(&user, &assistant);
-        check_extraction(&found, &user, &assistant);
-        prop_assert_eq!(found, observe(&user, &assistant));
+        let found = observe(&user);
+        check_extraction(&found, &user);
+        prop_assert_eq!(found, observe(&user));
+        check_extraction(&extract_as_released(&said(&assistant), Speaker::Assistant), &assistant);
         let _ = decompose(&user, &assistant, "key:a", NOW);
     }
 
@@ -512,7 +510,7 @@ fn long_texts_take_linear_time() {
     ];
     for text in &texts {
         let start = Instant::now();
-        let _ = observe(text, "");
+        let _ = observe(text);
         let extracted = start.elapsed();
         let a = input(text, "key:a", Kind::Fact);
         let start = Instant::now();
@@ -533,7 +531,7 @@ fn more_statements_than_the_limit_are_reported_and_not_kept() {
     let many: String = (0..70)
         .map(|i| format!("The limit of queue number {i} is {i} messages.\n"))
         .collect();
-    let found = observe(&many, "");
+    let found = observe(&many);
     assert!(found.over_limit && found.drafts.is_empty());
     let many: String = (0..501)
         .map(|i| format!("- The limit of queue number {i} is {i} messages\n"))

@@ -242,8 +242,7 @@ fn changing_an_operator_the_order_or_a_negation_never_merges() {
 #[test]
 fn extraction_does_not_cut_a_sentence_at_an_operator() {
     let found = extract(&ExtractInput {
-        user_message: "All responses must have status != 503.",
-        assistant_response: "",
+        message: "All responses must have status != 503.",
         author: AUTHOR,
         observed_at: START,
     });

@@ -476,8 +476,7 @@ fn an_observed_change_that_is_retracted_ends_nothing() {
     ] {
         let message = format!("We switched from Redis to Memcached{rest}");
         let found = extract(&ExtractInput {
-            user_message: &message,
-            assistant_response: "",
+            message: &message,
             author: "key:a",
             observed_at: Millis(START),
         });

@@ -4,7 +4,9 @@ use waggle_domain::base::kind::Kind;
 use waggle_domain::base::time::Millis;
 use waggle_encoder::passages::{passages, sentences};
 use waggle_language::extract::secrets::find_secrets;
-use waggle_language::extract::{ExtractInput, decompose, extract, mask_own_output, unextracted_sentences};
+use waggle_language::extract::{
+    ExtractInput, Speaker, decompose, extract, extract_as_released, mask_own_output, unextracted_sentences,
+};
 use waggle_language::passage::PassageFinder;
 use waggle_language::read::{StatementInput, blocking_gates, read_legacy_statement, read_statement};
 use waggle_language::text::calendar::Day;
@@ -15,16 +17,16 @@ use waggle_language::values::values;
 /// Panics if an analyser does, or if one returns a range that is not part of the text.
 pub(crate) fn analyse(text: &str, at: Millis) {
     let input = ExtractInput {
-        user_message: text,
-        assistant_response: text,
+        message: text,
         author: "key:a",
         observed_at: at,
     };
-    let mut ranges: Vec<_> = extract(&input)
-        .drafts
-        .iter()
-        .map(|draft| draft.span.0..draft.span.1)
-        .collect();
+    let drafts = [
+        extract(&input).drafts,
+        extract_as_released(&input, Speaker::Assistant).drafts,
+    ]
+    .concat();
+    let mut ranges = Vec::from_iter(drafts.iter().map(|draft| draft.span.0..draft.span.1));
     ranges.extend(find_secrets(text).iter().map(|secret| secret.start..secret.end));
     ranges.extend(passages(text).into_iter().chain(sentences(text)));
     for range in ranges {

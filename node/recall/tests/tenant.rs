@@ -17,7 +17,7 @@ use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::model::Model;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_encoder::Encoder;
-use waggle_language::extract::{ExtractInput, RULES_VERSION, Speaker, extract};
+use waggle_language::extract::{ExtractInput, RULES_VERSION, extract};
 use waggle_language::read::{StatementInput, read_statement};
 use waggle_recall::index::{Document, TenantIndex};
 use waggle_recall::pipeline::{Body, Recall, Request, Source, recall};
@@ -190,8 +190,7 @@ impl Tenant {
             });
         let turns = turns.collect();
         let input = ExtractInput {
-            user_message: user,
-            assistant_response: assistant,
+            message: user,
             author: "key:a",
             observed_at,
         };
@@ -201,7 +200,7 @@ impl Tenant {
             (memory.statement, memory.default_valid_from) = (draft.statement, Some(observed_at));
             memory.evidence.observed_at = Some(observed_at);
             memory.evidence.span = Some(NewSpan {
-                turn: u32::from(draft.speaker == Speaker::Assistant),
+                turn: 0,
                 start: draft.span.0 as u32,
                 end: draft.span.1 as u32,
             });

@@ -13,7 +13,7 @@ use waggle_domain::graph::attributes::MemoryAttributes;
 use waggle_domain::graph::memory::{Memory, VectorDraft};
 use waggle_domain::state::command::{NewEvidence, NewMemory, NewSpan};
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_language::extract::{Draft, RULES_VERSION, Speaker};
+use waggle_language::extract::{Draft, RULES_VERSION};
 use waggle_language::read::StatementInput;
 use waggle_language::repeats::Lookup;
 use waggle_recall::index::Filter;
@@ -116,14 +116,14 @@ pub(crate) fn statement_of(input: &StatementInput<'_>, attributes: &MemoryAttrib
 /// The command form of what extraction proposes. `turn_of` gives the position of a speaker's turn in the command.
 pub(crate) fn drafted(
     draft: Draft,
-    turn_of: impl Fn(Speaker) -> Option<u32>,
+    turn: Option<u32>,
     turn_text: &str,
     observed_at: Millis,
     vector: VectorDraft,
 ) -> NewMemory {
     let (start, end) = draft.span;
     let position = |offset: usize| u32::try_from(offset).unwrap_or(u32::MAX);
-    let span = turn_of(draft.speaker).map(|turn| NewSpan {
+    let span = turn.map(|turn| NewSpan {
         turn,
         start: position(start),
         end: position(end),

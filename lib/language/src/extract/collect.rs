@@ -18,7 +18,7 @@ use super::links::{Facts, links};
 use super::names::{Entity, code, introduced};
 use super::own_output::mask_own_output;
 use super::parts::parts;
-use super::secrets::{is_mark, secrets};
+use super::secrets::{is_mark, masks, secrets};
 use super::split::{Joint, Piece, pieces};
 use super::structure::mask_scaffolding;
 use super::{Draft, Extraction, Speaker};
@@ -61,26 +61,18 @@ pub(crate) struct Collected {
     names: BTreeMap<String, usize>,
     pub(crate) statements: usize,
     pub(crate) redactions: u32,
-    sentences: usize,
-    reads_lists: bool,
+    /// Whether a clause with a mask is a statement.
+    pub(crate) reads_masks: bool,
 }
 
 impl Collected {
-    pub(crate) fn with_lists() -> Self {
-        Self {
-            reads_lists: true,
-            ..Self::default()
-        }
-    }
-
     /// Adds what a turn says. If it names its speaker, so do its statements.
     pub(crate) fn turn(&mut self, text: &str, role: Speaker, said: Said<'_>) {
         let (name, words) = speaker::split(text);
         let author = &first_person(said.author, name);
-        let first = self.drafts.len();
         self.message(words, role, Said { author, ..said });
         let offset = text.len() - words.len();
-        for draft in self.drafts.iter_mut().skip(first) {
+        for draft in &mut self.drafts {
             draft.span = (draft.span.0 + offset, draft.span.1 + offset);
             if draft.kind != Kind::Entity {
                 draft.content = speaker::attributed(name, &draft.content);
@@ -100,26 +92,30 @@ impl Collected {
         } else {
             Cow::Owned(mask_scaffolding(&mask_own_output(text)))
         };
+        let masked = if said.keep_all || self.reads_masks {
+            Vec::new()
+        } else {
+            masks(text)
+        };
         let found = pieces(&source, day_of(said.observed_at));
-        let first_sentence = self.sentences;
         // Where the draft of each piece stands.
         let mut places: Vec<Option<usize>> = vec![None; found.len()];
         let promised = promises(&found, speaker);
         for (index, piece) in found.iter().enumerate() {
-            self.sentences = self.sentences.max(first_sentence + piece.sentence + 1);
             let enough = self.statements > said.statements_max;
             // They stand in their order, none inside another.
             let next = hidden.partition_point(|(_, to)| *to <= piece.span.0);
             let secret = hidden.get(next).is_some_and(|(from, _)| *from < piece.span.1)
                 || is_mark(text.get(piece.span.0..piece.span.1).unwrap_or_default());
-            // An assistant's list has options that nobody has chosen, or fields that mean nothing alone.
-            let is_listed = speaker == Speaker::Assistant && piece.bullet && !self.reads_lists;
-            if enough || secret || is_listed || promised.get(index) == Some(&true) {
+            // "The key is [REDACTED:credentials]" says nothing.
+            let next = masked.partition_point(|(_, to)| *to <= piece.span.0);
+            let has_mask = masked.get(next).is_some_and(|(from, _)| *from < piece.span.1);
+            if enough || secret || has_mask || promised.get(index) == Some(&true) {
                 continue;
             }
             let sentence = read_sentence(&piece.terms, piece.asked, said.author, said.observed_at);
             let first_draft = self.drafts.len();
-            let place = self.piece(text, piece, &sentence, speaker, said, first_sentence);
+            let place = self.piece(text, piece, &sentence, speaker, said);
             for draft in self.drafts.iter_mut().skip(first_draft) {
                 if !draft.statement.ends.is_empty() && is_retracted_later(&source, piece, &found, said.observed_at) {
                     withdraw_ends(&mut draft.statement);
@@ -128,7 +124,7 @@ impl Collected {
             if let Some(slot) = places.get_mut(index) {
                 *slot = place;
             }
-            self.names_of(piece, &sentence, place.is_some(), speaker, said, first_sentence);
+            self.names_of(piece, &sentence, place.is_some(), speaker, said);
         }
         for (index, piece) in found.iter().enumerate() {
             if let Joint::HasReason(other) = piece.joint
@@ -141,8 +137,6 @@ impl Collected {
             }
         }
         self.mark_faults();
-        // A sentence between the two messages keeps their neighbours apart.
-        self.sentences += 1;
     }
 
     /// A reason after "because" is a rationale; one before "so" is a fact of its own.
@@ -185,7 +179,6 @@ impl Collected {
         sentence: &Sentence,
         speaker: Speaker,
         said: Said<'_>,
-        first_sentence: usize,
     ) -> Option<usize> {
         let class = classify(piece, sentence, speaker).or_else(|| fallback(piece, sentence, said))?;
         let parts = parts(text, piece, sentence, &class);
@@ -233,7 +226,6 @@ impl Collected {
                 kind: class.kind,
                 tags,
                 confidence: class.confidence,
-                speaker,
                 span: part.span,
                 valid_from: when.valid_from,
                 valid_to: when.valid_to,
@@ -244,7 +236,7 @@ impl Collected {
                 terms: terms.to_vec(),
                 clause: sentence.clause.clone(),
                 reason: None,
-                sentence: first_sentence + piece.sentence,
+                sentence: piece.sentence,
                 entity: false,
             });
         }
@@ -252,15 +244,7 @@ impl Collected {
     }
 
     /// Paths and identifiers of every English clause, people and teams of clauses that made a memory.
-    fn names_of(
-        &mut self,
-        piece: &Piece,
-        sentence: &Sentence,
-        kept: bool,
-        speaker: Speaker,
-        said: Said<'_>,
-        first_sentence: usize,
-    ) {
+    fn names_of(&mut self, piece: &Piece, sentence: &Sentence, kept: bool, speaker: Speaker, said: Said<'_>) {
         if !is_english(&piece.terms) {
             return;
         }
@@ -292,7 +276,6 @@ impl Collected {
                 kind: Kind::Entity,
                 tags,
                 confidence: Confidence::Inferred,
-                speaker,
                 span,
                 valid_from: None,
                 valid_to: None,
@@ -300,7 +283,7 @@ impl Collected {
                 statement: said.statement(&name, &name, Kind::Entity),
             };
             let facts = Facts {
-                sentence: first_sentence + piece.sentence,
+                sentence: piece.sentence,
                 entity: true,
                 ..Facts::default()
             };

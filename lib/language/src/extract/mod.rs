@@ -42,13 +42,11 @@ use waggle_domain::state::command::PIECES_MAX;
 /// "we no longer use X" ends it.
 pub const RULES_VERSION: u32 = 6;
 
-/// One pair of messages, as it was stored.
+/// One message, as it was stored.
 #[derive(Clone, Copy, Debug)]
 pub struct ExtractInput<'a> {
-    /// What the person said; may be blank.
-    pub user_message: &'a str,
-    /// What the agent answered; may be blank.
-    pub assistant_response: &'a str,
+    /// What was said; may be blank.
+    pub message: &'a str,
     /// The principal of the call, as text: whom `I` means.
     pub author: &'a str,
     /// When it was said; relative dates count from here.
@@ -60,7 +58,7 @@ pub struct ExtractInput<'a> {
 pub enum Speaker {
     /// The person, or the author of a decomposed text.
     User,
-    /// The agent.
+    /// The agent, in data of earlier releases.
     Assistant,
 }
 
@@ -77,9 +75,7 @@ pub struct Draft {
     pub tags: Vec<String>,
     /// Inferred, or weak when hedged, conditional or suggested.
     pub confidence: Confidence,
-    /// Whose message it stands in.
-    pub speaker: Speaker,
-    /// Byte offsets into that one message, half open, on character boundaries. The context of a decomposed text stands in no
+    /// Byte offsets into the message, half open, on character boundaries. The context of a decomposed text stands in no
     /// message: (0, 0).
     pub span: (usize, usize),
     /// From when it holds, only when stated.
@@ -149,17 +145,22 @@ impl Extraction {
     }
 }
 
-/// The memories of one turn. Waggle's own output in a message is skipped.
+/// The memories of a user's message. Waggle's own output in it is skipped.
+///
+/// An assistant repeats what it hears or recalls, and each such copy would outlive the deletion or replacement of its original. So an
+/// answer yields no memories.
 pub fn extract(input: &ExtractInput<'_>) -> Extraction {
-    extract_into(Collected::default(), input)
+    extract_into(Collected::default(), input, Speaker::User)
 }
 
-/// Also what earlier releases took from an assistant's lists, which somebody may have deleted.
-pub(crate) fn extract_with_lists(input: &ExtractInput<'_>) -> Extraction {
-    extract_into(Collected::with_lists(), input)
+/// All that any release up to 0.9.0 took from a message, which somebody may have deleted. That includes answers, and clauses with a mask.
+pub fn extract_as_released(input: &ExtractInput<'_>, speaker: Speaker) -> Extraction {
+    let mut collected = Collected::default();
+    collected.reads_masks = true;
+    extract_into(collected, input, speaker)
 }
 
-fn extract_into(mut collected: Collected, input: &ExtractInput<'_>) -> Extraction {
+fn extract_into(mut collected: Collected, input: &ExtractInput<'_>, speaker: Speaker) -> Extraction {
     let said = Said {
         author: input.author,
         observed_at: input.observed_at,
@@ -167,8 +168,7 @@ fn extract_into(mut collected: Collected, input: &ExtractInput<'_>) -> Extractio
         keep_all: false,
         statements_max: DRAFTS_PER_TURN_MAX,
     };
-    collected.turn(input.user_message, Speaker::User, said);
-    collected.turn(input.assistant_response, Speaker::Assistant, said);
+    collected.turn(input.message, speaker, said);
     if collected.statements > DRAFTS_PER_TURN_MAX {
         return Extraction {
             redactions: collected.redactions,
@@ -229,7 +229,6 @@ fn context_draft(context: &str, said: Said<'_>) -> Draft {
         kind: Kind::Concept,
         tags: vec![said.origin.to_owned()],
         confidence: Confidence::Inferred,
-        speaker: Speaker::User,
         span: (0, 0),
         valid_from: None,
         valid_to: None,

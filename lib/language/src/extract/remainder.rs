@@ -5,17 +5,16 @@ use waggle_domain::base::time::Millis;
 
 use super::english::is_english;
 use super::own_output::mask_own_output;
-use super::secrets::secrets;
+use super::secrets::{masks, secrets};
 use super::split::pieces;
 use super::structure::mask_scaffolding;
 use super::{ExtractInput, extract};
 
-/// English sentences of three words or more that are no question, hold no secret and yield no memory. A sentence that does
-/// yield one is never returned, whatever became of that memory.
+/// English sentences of three words or more that are no question, hold no secret or mask, and yield no memory. A sentence that
+/// does yield one is never returned, whatever became of that memory.
 pub fn unextracted_sentences(user_message: &str, observed_at: Millis) -> Vec<&str> {
     let extraction = extract(&ExtractInput {
-        user_message,
-        assistant_response: "",
+        message: user_message,
         author: "",
         observed_at,
     });
@@ -25,6 +24,7 @@ pub fn unextracted_sentences(user_message: &str, observed_at: Millis) -> Vec<&st
     let statements = extraction.drafts.iter().filter(|draft| draft.kind != Kind::Entity);
     let mut taken: Vec<(usize, usize)> = statements.map(|draft| draft.span).collect();
     taken.extend(secrets(user_message));
+    taken.extend(masks(user_message));
     let found = pieces(&mask_scaffolding(&mask_own_output(user_message)), None);
     found
         .chunk_by(|a, b| a.sentence == b.sentence)

@@ -76,6 +76,22 @@ pub(crate) fn secrets(text: &str) -> Vec<(usize, usize)> {
         .collect()
 }
 
+/// The byte ranges of what redactions left in `text`, such as `[REDACTED:credentials]`, in order.
+pub(crate) fn masks(text: &str) -> Vec<(usize, usize)> {
+    let mut found = Vec::new();
+    let mut opened = None;
+    for (at, bracket) in text.match_indices(['[', ']']) {
+        if bracket == "[" {
+            opened = Some(at);
+        } else if let Some(start) = opened.take()
+            && is_mark(&text[start..=at])
+        {
+            found.push((start, at + 1));
+        }
+    }
+    found
+}
+
 /// Whether `text` is what a redaction left: no secret, though it names one. Rules that read a mark may leave out its
 /// brackets and cut it at `_`.
 pub fn is_mark(text: &str) -> bool {

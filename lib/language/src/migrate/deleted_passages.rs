@@ -9,7 +9,7 @@ use waggle_domain::graph::removal::HiddenPassages;
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
 
-use crate::extract::{ExtractInput, extract_with_lists};
+use crate::extract::{ExtractInput, Speaker, extract_as_released};
 use crate::fragment::sentences;
 use crate::text::cues::informative_terms;
 
@@ -109,13 +109,17 @@ fn deleted_passages(rows: TenantRows<'_>, turn: &Turn) -> Vec<Passage> {
 
 /// The byte range and the statement of each memory that can be extracted from a turn.
 pub(crate) fn passages(turn: &Turn) -> Vec<Passage> {
-    let said_by = |role: Role| if turn.role == role { turn.text.as_str() } else { "" };
-    let extraction = extract_with_lists(&ExtractInput {
-        user_message: said_by(Role::User),
-        assistant_response: said_by(Role::Assistant),
+    let speaker = match turn.role {
+        Role::User => Speaker::User,
+        Role::Assistant => Speaker::Assistant,
+        Role::Tool | Role::System => return Vec::new(),
+    };
+    let input = ExtractInput {
+        message: &turn.text,
         author: &turn.author.0,
         observed_at: turn.observed_at,
-    });
+    };
+    let extraction = extract_as_released(&input, speaker);
     let drafts = extraction.drafts.iter();
     drafts.map(|draft| (draft.span, draft.statement.exact)).collect()
 }

@@ -108,7 +108,7 @@ async fn planned(call: &Call, extraction: Extraction, content: &str, now: Millis
             let text = if draft.span == (0, 0) { None } else { Some(content) };
             let own = draft.content.clone();
             let vector = vectors.next().unwrap_or(VectorDraft::Pending);
-            let mut memory = plan::drafted(draft, |_| None, text.unwrap_or_default(), now, vector);
+            let mut memory = plan::drafted(draft, None, text.unwrap_or_default(), now, vector);
             if text.is_none() {
                 memory.evidence.text = own;
             }

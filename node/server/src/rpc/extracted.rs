@@ -3,11 +3,10 @@
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::attributes::{MemoryAttributes, Provenance};
+use waggle_domain::graph::attributes::MemoryAttributes;
 use waggle_domain::graph::memory::VectorDraft;
 use waggle_domain::graph::speaker;
 use waggle_domain::state::command::{NewLink, NewMemory};
-use waggle_language::deleted::is_deleted;
 use waggle_language::extract::{Draft, DraftLink};
 use waggle_recall::durability::{Rating, is_fragment};
 use waggle_recall::episode::may_be_rule;
@@ -24,28 +23,10 @@ pub(super) async fn select(
     (memories, links): (Vec<NewMemory>, Vec<DraftLink>),
     observed_at: Millis,
 ) -> Result<(Vec<NewMemory>, Vec<NewLink>), CallError> {
-    let mut is_kept: Vec<bool> = memories
+    let is_kept: Vec<bool> = memories
         .iter()
         .map(|new| is_worth_keeping(new, &call.engine.tuning))
         .collect();
-    let by_assistant = memories
-        .iter()
-        .enumerate()
-        .filter(|(at, new)| is_kept[*at] && is_assistants(new));
-    let statements: Vec<_> = by_assistant.map(|(at, new)| (at, new.statement.clone())).collect();
-    if !statements.is_empty() {
-        let reader = call.for_deletion_check(&scope.project).await?;
-        let project_key = scope.project_key();
-        let deleted = reader.read_few(move |_, rows| {
-            let deleted = statements
-                .iter()
-                .filter(|(_, statement)| is_deleted(rows, &project_key, statement));
-            Ok(deleted.map(|(at, _)| *at).collect::<Vec<_>>())
-        });
-        for at in deleted.await? {
-            is_kept[at] = false;
-        }
-    }
     let position = |draft: usize| {
         let before = is_kept.iter().take(draft).filter(|is_kept| **is_kept).count();
         u32::try_from(before).ok().filter(|_| is_kept.get(draft) == Some(&true))
@@ -67,10 +48,6 @@ pub(super) async fn select(
     ))
 }
 
-fn is_assistants(new: &NewMemory) -> bool {
-    new.attributes().has(Provenance::Assistant)
-}
-
 /// Only clear cases go, because this is final; briefings are stricter. What ends or changes something always stays.
 fn is_worth_keeping(new: &NewMemory, tuning: &Tuning) -> bool {
     let statement = &new.statement;
@@ -84,7 +61,6 @@ fn is_worth_keeping(new: &NewMemory, tuning: &Tuning) -> bool {
     let rating = rating(new);
     match new.kind {
         _ if is_fragment(speaker::split(&new.content).1) => false,
-        _ if is_assistants(new) => rating.durable >= tuning.narration_durability,
         Kind::Fact => true,
         Kind::Concept => rating.durable >= tuning.task_durability || rating.task < 0.5,
         _ => rating.durable >= tuning.task_durability * tuning.task_durability,

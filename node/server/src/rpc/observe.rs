@@ -10,7 +10,8 @@ use waggle_domain::graph::memory::{PASTED, VectorDraft};
 use waggle_domain::graph::speaker;
 use waggle_domain::state::command::{NewLink, NewTurn, Remember, TenantCommand};
 use waggle_domain::state::outcome::{Outcome, Remembered};
-use waggle_language::extract::{ExtractInput, Extraction, Speaker, extract};
+use waggle_language::extract::secrets::find_secrets;
+use waggle_language::extract::{ExtractInput, Extraction, extract};
 use waggle_language::quotation::{is_mostly_kept, unquoted};
 use waggle_proto::wire::{self, ObserveReply, ObserveRequest};
 
@@ -32,15 +33,10 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
     let now = engine.clock.wall();
     let observed_at = checked_moment(request.observed_at, now)?;
     let messages = [
-        (Speaker::User, Role::User, "user_message", request.user_message),
-        (
-            Speaker::Assistant,
-            Role::Assistant,
-            "assistant_response",
-            request.assistant_response,
-        ),
+        (Role::User, "user_message", request.user_message),
+        (Role::Assistant, "assistant_response", request.assistant_response),
     ];
-    for (_, _, field, text) in &messages {
+    for (_, field, text) in &messages {
         if text.len() > MESSAGE_BYTES_MAX {
             return Err(CallError::invalid(
                 field,
@@ -50,7 +46,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
     }
     let said: Vec<_> = messages
         .into_iter()
-        .filter(|(_, _, _, text)| !text.trim().is_empty())
+        .filter(|(_, _, text)| !text.trim().is_empty())
         .collect();
     if said.is_empty() {
         return Err(CallError::invalid(
@@ -63,7 +59,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
             .map(|_| plan::new_turn_id().with_utc_offset(request.utc_offset_minutes)),
     );
     let mut messages = Vec::new();
-    for ((_, role, _, text), id) in said.iter().zip(&ids) {
+    for ((role, _, text), id) in said.iter().zip(&ids) {
         messages.push(Message {
             id: *id,
             role: *role,
@@ -72,28 +68,20 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
     }
     let mut screened = Box::pin(super::forget::before_chat(&call, &scope.project, messages)).await?;
     // Nothing is extracted from hidden words.
-    let shown = Vec::from_iter(
-        said.iter()
-            .zip(&ids)
-            .map(|((speaker, .., text), id)| (*speaker, screened.blanked(*id, text))),
-    );
-    let text_of = |speaker: Speaker| {
-        shown
-            .iter()
-            .find(|(s, _)| *s == speaker)
-            .map_or("", |(_, text)| text.as_str())
-    };
-    let extraction = extracted(
-        &call,
-        text_of(Speaker::User),
-        text_of(Speaker::Assistant),
-        ids[0],
-        observed_at,
-    )
-    .await?;
+    let mut message = String::new();
+    let mut answer_text = String::new();
+    for ((role, _, text), id) in said.iter().zip(&ids) {
+        let shown = if *role == Role::User {
+            &mut message
+        } else {
+            &mut answer_text
+        };
+        *shown = screened.blanked(*id, text);
+    }
+    let extraction = extracted(&call, &message, answer_text, ids[0], observed_at).await?;
 
     // One request, so that a sentence and the memory extracted from it share their vector.
-    let of_turn = |(_, role, _, text): &(Speaker, Role, &str, String)| passages::turn_texts(*role, text);
+    let of_turn = |(role, _, text): &(Role, &str, String)| passages::turn_texts(*role, text);
     let turn_texts: Vec<Vec<String>> = said.iter().map(of_turn).collect();
     let mut texts = turn_texts.concat();
     texts.extend(
@@ -108,7 +96,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
         .iter()
         .zip(&turn_texts)
         .zip(ids)
-        .map(|(((_, role, _, text), texts), id)| NewTurn {
+        .map(|(((role, _, text), texts), id)| NewTurn {
             id,
             role: *role,
             text: text.clone(),
@@ -116,16 +104,12 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
             vector: passages::join_drafts(vectors.by_ref().take(texts.len())),
         })
         .collect();
-    let turn_of = |speaker: Speaker| {
-        said.iter()
-            .position(|(s, ..)| *s == speaker)
-            .and_then(|position| u32::try_from(position).ok())
-    };
     let over_limit = extraction.over_limit;
     let secrets_left_out = extraction.redactions;
     let drafted = extraction.drafts.into_iter().map(|draft| {
-        let (text, vector) = (text_of(draft.speaker), vectors.next().unwrap_or(VectorDraft::Pending));
-        plan::drafted(draft, turn_of, text, observed_at, vector)
+        let vector = vectors.next().unwrap_or(VectorDraft::Pending);
+        // The user's message is the first turn.
+        plan::drafted(draft, Some(0), &message, observed_at, vector)
     });
     let found = (drafted.collect(), extraction.links);
     let (memories, links) = super::extracted::select(&call, &scope, found, observed_at).await?;
@@ -182,34 +166,32 @@ pub(super) fn checked_moment(given: Option<i64>, now: Millis) -> Result<Millis, 
 }
 
 /// Extraction takes up to 50 ms for the longest texts, so it runs beside the async threads. "Tomorrow" counts from the day of the
-/// speaker, whose time zone is that of the turn `first`.
+/// speaker, whose time zone is that of the turn `first`. Of the answer, only the secrets are counted.
 pub(super) async fn extracted(
     call: &Call,
     user: &str,
-    assistant: &str,
+    answer: String,
     first: TurnId,
     observed_at: Millis,
 ) -> Result<Extraction, CallError> {
     let local_time = first.local_time(observed_at);
-    let (user, assistant, author) = (user.to_owned(), assistant.to_owned(), call.principal.0.clone());
+    let user = user.to_owned();
+    let author = call.principal.0.clone();
     call.engine
-        .with_text(&call.flow, user.len() + assistant.len(), move |_| {
+        .with_text(&call.flow, user.len() + answer.len(), move |_| {
             let input = ExtractInput {
-                user_message: &user,
-                assistant_response: &assistant,
+                message: &user,
                 author: &author,
                 observed_at: local_time,
             };
             let mut extraction = extract(&input);
+            let secrets_in_answer = u32::try_from(find_secrets(&answer).len()).unwrap_or(u32::MAX);
+            extraction.redactions = extraction.redactions.saturating_add(secrets_in_answer);
             extraction.shift_moments(observed_at.0 - local_time.0);
             // A speaker's name does not introduce a quotation.
             let (_, words) = speaker::split(&user);
             let own = " ".repeat(user.len() - words.len()) + &unquoted(words);
-            for draft in extraction
-                .drafts
-                .iter_mut()
-                .filter(|draft| draft.speaker == Speaker::User)
-            {
+            for draft in &mut extraction.drafts {
                 let is_pasted = draft.span.0 < draft.span.1 && !is_mostly_kept(&own, draft.span.0..draft.span.1);
                 draft.tags.extend(is_pasted.then(|| PASTED.to_owned()));
             }

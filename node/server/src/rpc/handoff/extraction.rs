@@ -14,7 +14,7 @@ use waggle_domain::state::handoff::{Joined, RememberMessages};
 use waggle_domain::state::outcome::{Outcome, Remembered};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::dialogue::is_explicit;
-use waggle_language::extract::{Draft, Extraction, Speaker, first_words, unextracted_sentences};
+use waggle_language::extract::{Draft, Extraction, first_words, unextracted_sentences};
 use waggle_language::quotation::{is_mostly_kept, typed};
 use waggle_language::read::{StatementInput, read_statement};
 use waggle_recall::briefing::Page;
@@ -52,8 +52,8 @@ struct Blocks {
     /// User messages first.
     turns: Vec<Turn>,
     user: Joined,
-    assistant: Joined,
-    users: usize,
+    /// The answers, which are only searched for secrets.
+    answer: String,
 }
 
 /// Extracts from the given turns of one logical turn, user block first.
@@ -122,16 +122,8 @@ impl Blocks {
         let texts = || turns.iter().map(|turn| turn.text.as_str());
         Self {
             user: Joined::new(texts().take(users)),
-            assistant: Joined::new(texts().skip(users)),
-            users,
+            answer: Vec::from_iter(texts().skip(users)).join("\n"),
             turns,
-        }
-    }
-
-    fn block(&self, speaker: Speaker) -> &Joined {
-        match speaker {
-            Speaker::User => &self.user,
-            Speaker::Assistant => &self.assistant,
         }
     }
 
@@ -141,13 +133,9 @@ impl Blocks {
     }
 
     /// Points a memory to the message that it was said in.
-    fn place(&self, memory: &mut NewMemory, speaker: Speaker, range: (usize, usize)) {
-        let Some((position, (start, end))) = self.block(speaker).locate(range) else {
+    fn place(&self, memory: &mut NewMemory, range: (usize, usize)) {
+        let Some((turn, (start, end))) = self.user.locate(range) else {
             return;
-        };
-        let turn = match speaker {
-            Speaker::User => position,
-            Speaker::Assistant => self.users + position,
         };
         let Some(said) = self.turns.get(turn) else { return };
         let number = |offset: usize| u32::try_from(offset).unwrap_or(u32::MAX);
@@ -173,7 +161,11 @@ async fn remember(
     read: &mut Read,
 ) -> Result<bool, CallError> {
     let observed_at = blocks.observed_at();
-    let answer = if is_episode { "" } else { blocks.assistant.text() };
+    let answer = if is_episode {
+        String::new()
+    } else {
+        blocks.answer.clone()
+    };
     let Some(first) = blocks.turns.first() else {
         return Ok(true);
     };
@@ -270,7 +262,6 @@ fn unparsed_rules(prompt: &str, own: &str, author: &str, observed_at: Millis) ->
             kind: Kind::Concept,
             tags: attributes.to_tags(),
             confidence: Confidence::Inferred,
-            speaker: Speaker::User,
             span,
             valid_from: None,
             valid_to: None,
@@ -303,11 +294,10 @@ async fn planned(call: &Call, blocks: &Blocks, extraction: Extraction) -> Vec<Ne
         .drafts
         .into_iter()
         .map(|draft| {
-            let (speaker, range) = (draft.speaker, draft.span);
+            let range = draft.span;
             let vector = vectors.next().unwrap_or(VectorDraft::Pending);
-            let text = blocks.block(speaker).text();
-            let mut memory = plan::drafted(draft, |_| None, text, observed_at, vector);
-            blocks.place(&mut memory, speaker, range);
+            let mut memory = plan::drafted(draft, None, blocks.user.text(), observed_at, vector);
+            blocks.place(&mut memory, range);
             memory
         })
         .collect()
