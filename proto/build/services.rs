@@ -128,7 +128,6 @@ fn server(service: &Service) -> String {
         "pub mod {module}_server {{
             use crate::rpc;
 
-            #[tonic::async_trait]
             pub trait {name}: Send + Sync + 'static {{
                 {declarations}
             }}
@@ -153,6 +152,8 @@ fn server(service: &Service) -> String {
     )
 }
 
+/// An implementation is a plain `async fn`. With the lifetimes that `async_trait` adds, the compiler proves again for each method that the
+/// whole node is `Send`, which takes a third of the node's type check.
 fn declaration(method: &Method) -> String {
     let Method {
         name,
@@ -177,8 +178,8 @@ fn declaration(method: &Method) -> String {
     };
     let comments = comments_of(method);
     format!(
-        "{stream_type}{comments}async fn {name}(&self, request: tonic::Request<{input}>) \
-            -> Result<tonic::Response<{output}>, tonic::Status>;\n"
+        "{stream_type}{comments}fn {name}(&self, request: tonic::Request<{input}>) \
+            -> impl Future<Output = Result<tonic::Response<{output}>, tonic::Status>> + Send;\n"
     )
 }
 
@@ -197,7 +198,7 @@ fn match_arm(method: &Method) -> String {
     format!(
         "{proto_name:?} => {{
             let request = {request};
-            {encode}(self.0.{name}(request).await)
+            {encode}(Box::pin(self.0.{name}(request)).await)
         }}\n"
     )
 }

@@ -111,7 +111,7 @@ impl Auth {
     /// Forgets a tenant that was deleted through this gateway, with its keys.
     pub(crate) fn forget_tenant(&self, tenant: &TenantId) {
         self.tenants.invalidate(tenant.as_str());
-        for (kid, row) in &self.rows {
+        for (kid, row) in self.rows.entries() {
             if row
                 .reply
                 .key

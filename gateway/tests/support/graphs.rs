@@ -74,7 +74,6 @@ impl Graphs {
     }
 }
 
-#[tonic::async_trait]
 impl TransferService for Shared {
     type ExportStream = ReceiverStream<Result<ExportPage, Status>>;
 

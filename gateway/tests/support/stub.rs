@@ -170,7 +170,6 @@ pub struct Shared(pub(super) Arc<Stub>);
 
 type Answer<T> = Result<Response<T>, Status>;
 
-#[tonic::async_trait]
 impl TranscriptService for Shared {
     async fn curation(&self, _: Request<CurationRequest>) -> Answer<CurationReply> {
         Ok(Response::new(Default::default()))
@@ -188,7 +187,6 @@ impl TranscriptService for Shared {
     }
 }
 
-#[tonic::async_trait]
 impl MemoryService for Shared {
     async fn observe(&self, request: Request<ObserveRequest>) -> Answer<ObserveReply> {
         let request = request.into_inner();

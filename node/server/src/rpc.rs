@@ -125,7 +125,6 @@ pub(crate) struct InsightCalls {
 
 macro_rules! calls {
     ($service:ident for $calls:ident: $($name:ident($request:ty) -> $reply:ty = $($module:ident)::+ $(with $state:ident)?;)*) => {
-        #[tonic::async_trait]
         impl $service for $calls {
             $(
                 async fn $name(&self, request: Request<$request>) -> Result<Response<$reply>, Status> {

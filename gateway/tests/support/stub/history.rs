@@ -4,7 +4,6 @@ use waggle_proto::wire::history_service_server::HistoryService;
 
 use super::*;
 
-#[tonic::async_trait]
 impl HistoryService for Shared {
     async fn history(&self, request: Request<HistoryRequest>) -> Answer<HistoryReply> {
         let request = request.into_inner();

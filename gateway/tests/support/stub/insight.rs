@@ -12,7 +12,6 @@ pub const ERASED: u64 = 400;
 /// No memory.
 pub const MISSING: u64 = 404;
 
-#[tonic::async_trait]
 impl InsightService for Shared {
     async fn decompose(&self, request: Request<DecomposeRequest>) -> Answer<DecomposeReply> {
         let request = request.into_inner();

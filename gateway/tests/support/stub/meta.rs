@@ -12,7 +12,6 @@ use waggle_proto::wire::{NoteAddressesReply, NoteAddressesRequest, *};
 
 use super::*;
 
-#[tonic::async_trait]
 impl MetaService for Shared {
     async fn audit(&self, _: Request<AuditRequest>) -> Answer<AuditReply> {
         Err(Status::unimplemented("audit"))

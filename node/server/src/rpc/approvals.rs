@@ -28,7 +28,6 @@ pub(crate) struct ApprovalCalls {
     pub(crate) engine: Arc<Engine>,
 }
 
-#[tonic::async_trait]
 impl ApprovalService for ApprovalCalls {
     async fn approvals(&self, request: Request<ApprovalsRequest>) -> Result<Response<ApprovalsReply>, Status> {
         let mut request = request.into_inner();

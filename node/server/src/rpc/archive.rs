@@ -27,7 +27,6 @@ pub(crate) struct ArchiveCalls {
     pub(crate) engine: Arc<Engine>,
 }
 
-#[tonic::async_trait]
 impl ArchiveService for ArchiveCalls {
     type ReadBaseStream = ReceiverStream<Result<BasePage, Status>>;
 

@@ -27,7 +27,6 @@ pub(crate) struct AuditCalls {
     pub(crate) engine: Arc<Engine>,
 }
 
-#[tonic::async_trait]
 impl AuditService for AuditCalls {
     async fn audit(&self, request: Request<AuditRequest>) -> Result<Response<AuditReply>, Status> {
         let request = request.into_inner();

@@ -34,7 +34,6 @@ pub(crate) struct BackupCalls {
     pub(crate) engine: Arc<Engine>,
 }
 
-#[tonic::async_trait]
 impl BackupService for BackupCalls {
     type ReadShardStream = ReceiverStream<Page>;
 

@@ -12,7 +12,6 @@ use super::placement::newest;
 use crate::backup::{PARENT, Reports};
 use crate::error::CallError;
 
-#[tonic::async_trait]
 impl BackupStatusService for BackupCalls {
     async fn get_parent(&self, _: Request<GetParentRequest>) -> Result<Response<GetParentReply>, Status> {
         // Only the leader answers, because a replica that has just joined may have no rows yet.

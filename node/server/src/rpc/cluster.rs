@@ -124,7 +124,6 @@ impl ClusterCalls {
     }
 }
 
-#[tonic::async_trait]
 impl ClusterService for ClusterCalls {
     async fn join(&self, request: Request<JoinRequest>) -> Result<Response<Placement>, Status> {
         let certificate = request

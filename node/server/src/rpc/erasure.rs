@@ -51,7 +51,6 @@ impl ErasureCalls {
     }
 }
 
-#[tonic::async_trait]
 impl ErasureService for ErasureCalls {
     async fn trash(&self, request: Request<TrashRequest>) -> Result<Response<TrashReply>, Status> {
         Ok(Response::new(

@@ -26,7 +26,6 @@ pub(crate) struct HealthCalls {
     pub(crate) engine: Arc<Engine>,
 }
 
-#[tonic::async_trait]
 impl HealthService for HealthCalls {
     async fn begin_verification(
         &self,

@@ -138,7 +138,6 @@ fn smallest_tenant() -> Result<TenantId, CallError> {
     tenant_of("0")
 }
 
-#[tonic::async_trait]
 impl MetaService for MetaCalls {
     async fn audit(&self, request: Request<wire::AuditRequest>) -> Result<Response<wire::AuditReply>, Status> {
         let reply = super::audit::control(&self.engine, request.into_inner()).await?;

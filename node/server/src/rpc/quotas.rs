@@ -24,7 +24,6 @@ pub(crate) struct QuotaCalls {
     pub(crate) rates: Arc<SharedRates>,
 }
 
-#[tonic::async_trait]
 impl QuotaService for QuotaCalls {
     async fn quotas(&self, request: Request<QuotasRequest>) -> Result<Response<QuotasReply>, Status> {
         let call = Call::new(&self.engine, request.into_inner().context)?.with_access(ReadAccess::Upkeep);

@@ -42,7 +42,6 @@ impl TransferCalls {
     }
 }
 
-#[tonic::async_trait]
 impl TransferService for TransferCalls {
     type ExportStream = ReceiverStream<Result<ExportPage, Status>>;
 

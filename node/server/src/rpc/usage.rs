@@ -40,7 +40,6 @@ pub(crate) struct UsageCalls {
     pub(crate) engine: Arc<Engine>,
 }
 
-#[tonic::async_trait]
 impl UsageService for UsageCalls {
     async fn usage(&self, request: Request<UsageRequest>) -> Result<Response<UsageReply>, Status> {
         let request = request.into_inner();
