@@ -43,7 +43,9 @@ pub fn without_markup(text: &str) -> String {
         if first == '\\' && after.starts_with(escapes) {
             plain.extend(after.chars().next());
             rest = after.get(1..).unwrap_or_default();
-        } else if let Some((name, behind)) = tag_at(after).filter(|_| first == '<') {
+        } else if first == '<'
+            && let Some((name, behind)) = tag_at(after)
+        {
             plain.extend(name.eq_ignore_ascii_case("br").then_some(' '));
             rest = behind;
         } else {
@@ -66,6 +68,13 @@ fn tag_at(text: &str) -> Option<(&str, &str)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Looking for a tag's end at every character would run into the test runner's time limit.
+    #[test]
+    fn a_long_text_without_tags_is_read_once() {
+        let text = "a".repeat(1 << 20);
+        assert!(without_markup(&text) == text);
+    }
 
     #[test]
     fn tags_and_escapes_are_no_text() {
