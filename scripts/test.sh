@@ -139,8 +139,5 @@ if wants clippy; then
     step "clippy, with fuzz targets and planted bugs" 3000 \
         nice env MAKEFLAGS="$WAGGLE_MAKEFLAGS" cargo clippy ${locked[@]+"${locked[@]}"} --workspace --all-targets --features "$WAGGLE_CHECKED_FEATURES" -- -D warnings
 fi
-if wants docs && [ -n "$built" ]; then
-    step "documentation's examples" 1800 env RUSTDOCFLAGS="-D warnings" nice cargo test ${locked[@]+"${locked[@]}"} --workspace --doc
-fi
 join_lanes
 finish

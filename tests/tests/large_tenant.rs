@@ -18,7 +18,14 @@ use waggle_tests::server::Dev;
 use waggle_tests::site::eventually;
 
 /// More than fit into the smallest budget.
-const TURNS: u64 = 96_000;
+const TURNS: u64 = 20_000;
+/// Storing a turn takes much longer than indexing a word, so words that no other turn has fill the index soonest.
+const OWN_WORDS: u64 = 12;
+
+fn text_of(build: u64) -> String {
+    let jobs = Vec::from_iter((0..OWN_WORDS).map(|job| format!("{job}job{build}x")));
+    format!("Build {build} passed on the second attempt, with {}.", jobs.join(" "))
+}
 
 /// Fills each project with so many turns. The turns are numbered through, and their text has the number.
 async fn fill(data: &Path, projects: &[(&str, u64)]) -> Result<()> {
@@ -37,7 +44,7 @@ async fn fill(data: &Path, projects: &[(&str, u64)]) -> Result<()> {
             let turn = |number: u64| NewTurn {
                 id: TurnId::from_bytes(offline::id(number)),
                 role: Role::User,
-                text: format!("Build {number} passed on the second attempt, after the runner's cache was cleared."),
+                text: text_of(number),
                 observed_at: at,
                 vector: VectorDraft::None,
             };
@@ -85,7 +92,7 @@ async fn is_budget_low(dev: &Dev) -> Result<bool> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_search_of_the_tenant_combines_the_projects_indexes() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    fill(folder.path(), &[("a", 10_000), ("b", 10_000), ("c", 1_000)]).await?;
+    fill(folder.path(), &[("a", 10_000), ("b", 1_000), ("c", 1_000)]).await?;
     let dev = Dev::start(folder.path())?;
     let client = Client::of(&dev)?;
     eventually(async || {
@@ -95,7 +102,7 @@ async fn a_search_of_the_tenant_combines_the_projects_indexes() -> Result<()> {
         Ok(())
     })
     .await?;
-    for (project, build, is_found) in [("", 5, true), ("", 20_500, true), ("a", 5, true), ("b", 5, false)] {
+    for (project, build, is_found) in [("", 5, true), ("", 11_500, true), ("a", 5, true), ("b", 5, false)] {
         assert_eq!(
             search(&client, project, build).await?,
             Some(is_found),
@@ -137,11 +144,11 @@ async fn a_search_of_the_tenant_combines_the_projects_indexes() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_search_that_exceeds_the_budget_is_refused_with_the_remedy() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    fill(folder.path(), &[("team/small", 20_000), (PROJECT, TURNS)]).await?;
+    fill(folder.path(), &[("team/small", 1_000), (PROJECT, TURNS)]).await?;
     let dev = Dev::start_in(folder.path(), &[], &[("WAGGLE__RECALL__INDEX_BYTES_MAX", "16MiB")])?;
     let client = Client::of(&dev)?;
     assert_eq!(search(&client, "team/small", 5).await?, Some(true));
-    assert_eq!(search(&client, PROJECT, 20_000 + TURNS - 1).await?, None);
+    assert_eq!(search(&client, PROJECT, 1_000 + TURNS - 1).await?, None);
     assert_eq!(search(&client, "", 5).await?, None);
     assert_eq!(search(&client, "team/small", 5).await?, Some(true));
 

@@ -59,3 +59,24 @@ fn a_registry_is_recognised_by_its_setting() {
     let with = |start: &str| names_registry(&format!("{start}https://mirror.example.org/"));
     assert!(with("\"resolved\": \"") && with("registry=") && with("PIP_INDEX_URL=") && !with("See "));
 }
+
+/// Rustdoc would read every crate again to look for examples, so `make test` does not run it.
+#[test]
+fn no_doc_comment_has_an_example_that_only_rustdoc_would_run() -> Result<()> {
+    let mut problems = Vec::new();
+    for path in tracked_files()? {
+        if path.extension().is_none_or(|extension| extension != "rs") {
+            continue;
+        }
+        let mut is_in_block = false;
+        for line in read(&path)?.lines().map(str::trim) {
+            if let Some(language) = line.strip_prefix("/// ```").or(line.strip_prefix("//! ```")) {
+                if !is_in_block && language != "text" {
+                    problems.push(format!("{}: mark the block as text, or make it a test", path.display()));
+                }
+                is_in_block = !is_in_block;
+            }
+        }
+    }
+    report(problems)
+}

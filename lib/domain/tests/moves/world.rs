@@ -28,6 +28,7 @@ pub(crate) struct World {
     pub(crate) tenants: [TenantId; 2],
     shards: BTreeMap<ShardId, Shard>,
     pub(crate) placement: Placement,
+    first_placement: Placement,
     /// What every driver ever learned of a shard's answers: (move, word).
     answered: BTreeSet<(MoveId, &'static str)>,
     /// Proofs that somebody made: equal rows of a frozen source and a complete target.
@@ -52,11 +53,13 @@ impl World {
             incarnation: [0; 16],
             formats: FormatRange::SUPPORTED,
         };
+        let placement = Placement::initial(ClusterId([1; 16]), node, 2, 1);
         Self {
             random: Random(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1),
             tenants: tenants(),
             shards: BTreeMap::from([(A, Shard::default()), (B, Shard::default())]),
-            placement: Placement::initial(ClusterId([1; 16]), node, 2, 1),
+            first_placement: placement.clone(),
+            placement,
             answered: BTreeSet::new(),
             proven: BTreeSet::new(),
             flying: Vec::new(),
@@ -76,8 +79,7 @@ impl World {
 
     /// Whoever has an old placement may ask a shard that owned the tenant once; nobody asks one that never did.
     pub(crate) fn may_be_asked(&self, shard: ShardId, tenant: &TenantId) -> bool {
-        let first = Placement::initial(self.placement.cluster, self.placement.nodes[0].clone(), 2, 1);
-        first.shard_of(tenant) == Some(shard)
+        self.first_placement.shard_of(tenant) == Some(shard)
             || self.placement.moves.iter().any(|known| {
                 known.target == shard
                     && known.unit.contains(tenant)
