@@ -157,13 +157,13 @@ async fn a_statement_brings_the_later_one_that_names_its_value() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_assistants_next_step_is_no_decision() -> Result<()> {
+async fn an_answer_is_searchable_and_yields_no_memory() -> Result<()> {
     let world = World::start_in(&[EMBED_ON_WRITE])?;
     let client = Client::of(&world.dev)?;
-    let step = say(&client, "continue", "I'll use a script to check the output.").await?;
-    ensure!(step["created_count"] == 0, "{step}");
-    let choice = say(&client, "continue", "We decided to use Redis for sessions.").await?;
-    ensure!(choice["stored_nodes"].to_string().contains("Redis"), "{choice}");
+    let said = say(&client, "continue", "We decided to use Redis for sessions.").await?;
+    ensure!(said["created_count"] == 0, "{said}");
+    let found = call(&client, "query_graph", json!({"query": "store for sessions"})).await?;
+    ensure!(found["replay_hits"].to_string().contains("Redis"), "{found}");
     world.stop()
 }
 

@@ -183,7 +183,7 @@ async fn a_secret_in_a_turn_is_in_no_memory_and_is_told() -> Result<()> {
     ensure!(warning.starts_with("redacted: "), "{}", answer.structured);
     ensure!(answer.list("stored_nodes").len() == 1, "{}", answer.structured);
     ensure!(
-        !answer.structured["stored_nodes"].to_string().contains("sk-"),
+        answer.list("stored_nodes")[0]["content"] == "I prefer dark mode",
         "{}",
         answer.structured
     );

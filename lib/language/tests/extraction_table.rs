@@ -349,6 +349,8 @@ fn a_clause_with_a_mask_yields_no_memory_and_no_suggestion() {
         found.len() == 1 && found[0].content.starts_with("I prefer dark mode"),
         "{found:?}"
     );
+    let without_full_stop = extract(&said("The key is [REDACTED:credentials] I prefer dark mode.")).drafts;
+    assert!(without_full_stop.len() == 1 && without_full_stop[0].content == "I prefer dark mode");
     // Somebody may have deleted what an earlier release made of it.
     assert!(
         extract_as_released(&mixed, Speaker::User).drafts[0]

@@ -229,6 +229,35 @@ fn the_answer_may_stand_beside_the_question() {
 }
 
 #[test]
+fn a_fragment_does_not_lift_its_message_and_a_stored_memory_does() {
+    let said = |number, text, closeness: f32| Document {
+        session: format!("s{number}"),
+        vector: Some(vector(&[(0, closeness), (usize::from(number), 1.0)])),
+        ..turn(number, text)
+    };
+    let cut_out = |number, text, closeness: f32, confidence| Document {
+        session: "s1".to_owned(),
+        confidence,
+        tags: vec!["observed".to_owned()],
+        from_turns: vec![TurnId::from_bytes(id(1))],
+        vector: Some(vector(&[(0, closeness), (usize::from(number), 1.0)])),
+        ..memory(number, text)
+    };
+    let order = |confidence| {
+        let index = index(&[
+            said(1, "Lunch was late, the printer jams, and the invoice is paid", 0.3),
+            said(2, "Each invoice goes to the auditor", 1.0),
+            cut_out(3, "the invoice is paid", 9.0, confidence),
+            cut_out(4, "an invoice", 2.0, Confidence::Inferred),
+        ]);
+        let query = vector(&[(0, 1.0)]);
+        numbers(&ask_with(&index, "invoice", &Filter::current(NOW), Some(&query)))
+    };
+    assert_eq!(order(Confidence::Inferred), [2, 3, 4]);
+    assert_eq!(order(Confidence::Explicit), [3, 2, 4]);
+}
+
+#[test]
 fn what_the_named_speaker_said_goes_first() {
     let index = index(&[
         turn(1, "Alice: pizza is great with Bob"),

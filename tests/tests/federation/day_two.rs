@@ -171,6 +171,9 @@ async fn a_peer_with_the_same_redaction_rules_refuses_nothing() -> Result<()> {
             json!({"project": project, "user_message": message, "assistant_response": "Noted."}),
         )
         .await?;
+        // A conversation makes no memory of a clause with a mask.
+        a.tool("decompose_and_store", json!({"project": project, "content": message}))
+            .await?;
     }
     a.delivered_to("b").await?;
     let (sent, received) = (

@@ -278,30 +278,6 @@ async fn a_move_hides_an_answer_only_if_the_note_gets_fewer_readers() -> Result<
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_move_to_fewer_readers_takes_what_was_extracted_from_the_answers_repetition() -> Result<()> {
-    let Office { cara, ben, .. } = &Office::start().await?;
-    cara.set_members(json!({"name": "hr", "members": ["Cara"]})).await?;
-    let answer = "Understood, the driver's probation is extended by two months. We decided to bake at night.";
-    chat(
-        ben,
-        "p",
-        "We decided to extend the driver's probation by two months.",
-        answer,
-    )
-    .await?;
-    let echo = memory_with(cara, "p", "is extended").await?;
-    let route = format!(
-        "POST /api/graph/nodes/{}/scope",
-        memory_with(cara, "p", "to extend").await?
-    );
-    let moved = cara.call(&route, json!({"project": "hr"})).await?;
-    assert_has(&moved.to_string(), &[&format!("are in the trash: {echo}")], &[]);
-    assert_has(&everything(ben, "p").await?, &["at night"], &["probation"]);
-    memory_with(ben, "p", "at night").await?;
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_request_that_is_recorded_during_the_deletion_is_hidden() -> Result<()> {
     let Office { cara, ben, .. } = &Office::start().await?;
     for subject in [

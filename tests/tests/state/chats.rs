@@ -145,3 +145,20 @@ async fn a_writer_is_shown_the_three_nearest_notes_of_any_open_project() -> Resu
     );
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_answers_repetition_outlives_no_replaced_note_at_either_door() -> Result<()> {
+    let office = Office::start().await?;
+    let (ben, cara) = (&office.ben, &office.cara);
+    let old = store(ben, "The hotel limit is 150 euros", json!({})).await?;
+    let answer = "The hotel limit is 150 euros per night for all staff.";
+    say(cara, "port", "one", "Thanks.", answer).await?;
+    let messages = json!([{"role": "user", "content": "I prefer trains."}, {"role": "assistant", "content": answer}]);
+    let handoff = json!({"project": "port", "session_id": "two", "messages": messages});
+    cara.call("POST /api/transcripts/handoff", handoff).await?;
+    store(ben, "The hotel limit is 170 euros", json!({"supersedes": [old]})).await?;
+    let current = ben.get("/api/graph/nodes?project=port").await?["nodes"].to_string();
+    assert!(current.contains("170 euros") && current.contains("trains"), "{current}");
+    assert!(!current.contains("150 euros"), "{current}");
+    Ok(())
+}

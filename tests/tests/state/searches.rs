@@ -130,3 +130,62 @@ async fn a_reply_names_what_no_readable_line_mentions_and_marks_a_finished_proje
     assert_eq!(as_json["nodes"][0]["finished_project"], true);
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_named_date_without_items_finds_what_mentions_it() -> Result<()> {
+    let office = Office::start().await?;
+    let ben = &office.ben;
+    let earlier = json!({"valid_from": "2025-06-02"});
+    store(ben, "On 12 May 2025 the auditors visited the depot", earlier).await?;
+    for question in ["What happened on 12 May 2025?", "What happened in May 2025?"] {
+        let found = ask(ben, question).await?;
+        assert!(lines(&found)[0].contains("auditors"), "{found}");
+    }
+    for arguments in [
+        json!({"query": "What happened this week?"}),
+        json!({"query": "", "since": "2025-05-12", "until": "2025-05-12"}),
+        json!({"query": "What happened on 12 May 2025?", "since": "2025-05-12", "until": "2025-05-12"}),
+    ] {
+        let found = ben.agent("query_graph", arguments).await?;
+        assert!(!found.contains("auditors"), "{found}");
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_an_agents_search_with_wordings_has_half_the_budget() -> Result<()> {
+    let office = Office::start().await?;
+    let ben = &office.ben;
+    for cargo in ["coal", "grain", "timber", "steel", "salt", "sand", "fruit", "wool"] {
+        for berth in ["north", "south", "east", "west", "inner", "outer"] {
+            let terms = "The harbour master has to be told a day ahead, and the pilot boards at the fairway buoy.";
+            store(
+                ben,
+                &format!("Ships with {cargo} may use the {berth} berth. {terms}"),
+                json!({}),
+            )
+            .await?;
+        }
+    }
+    let question = "Which berth may ships use?";
+    let wordings = ["berths for ships", "where ships moor"];
+    for (arguments, is_halved) in [
+        (json!({"query": question, "queries": wordings}), true),
+        (json!({"query": question}), false),
+        (
+            json!({"query": question, "queries": wordings, "token_budget": 2000}),
+            false,
+        ),
+        (json!({"query": "What is new today?", "queries": wordings}), false),
+        (json!({"query": "\"fairway buoy\"", "queries": wordings}), false),
+    ] {
+        let found = ben.agent("query_graph", arguments.clone()).await?;
+        assert!(
+            found.len() > 3_000 && (found.len() <= 4_000) == is_halved,
+            "{arguments}: {found}"
+        );
+    }
+    let by_program = json!({"query": question, "queries": wordings, "format": "text"});
+    assert!(ben.tool("query_graph", by_program).await?["text"].to_string().len() > 4_400);
+    Ok(())
+}

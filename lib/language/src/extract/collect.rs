@@ -87,7 +87,7 @@ impl Collected {
             .redactions
             .saturating_add(u32::try_from(hidden.len()).unwrap_or(u32::MAX));
         // Text that its author submits as memories is taken as given.
-        let source = if said.keep_all {
+        let mut source = if said.keep_all {
             Cow::Borrowed(text)
         } else {
             Cow::Owned(mask_scaffolding(&mask_own_output(text)))
@@ -97,6 +97,17 @@ impl Collected {
         } else {
             masks(text)
         };
+        // A credential may end with a full stop, so its mask has taken that of the sentence.
+        for (_, end) in masked.iter().copied() {
+            let starts_sentence = text[end..].trim_start_matches(' ').starts_with(char::is_uppercase);
+            if starts_sentence
+                && source
+                    .get(..end)
+                    .is_some_and(|before| before.ends_with(":credentials]"))
+            {
+                source.to_mut().replace_range(end - 1..end, ".");
+            }
+        }
         let found = pieces(&source, day_of(said.observed_at));
         // Where the draft of each piece stands.
         let mut places: Vec<Option<usize>> = vec![None; found.len()];
