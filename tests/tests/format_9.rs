@@ -8,7 +8,7 @@ use waggle_tests::server::Dev;
 use crate::fixture::{Fixture, assert_kept};
 use crate::format_7::search;
 
-async fn assert_whole(fixture: &Fixture, dev: &Dev) -> Result<()> {
+pub(crate) async fn assert_whole(fixture: &Fixture, dev: &Dev) -> Result<()> {
     fixture.assert_whole(dev).await?;
     let admin = fixture.person(dev, "admin_key")?;
     let mut caller = Caller::operator(dev)?;

@@ -92,7 +92,7 @@ async fn is_budget_low(dev: &Dev) -> Result<bool> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_search_of_the_tenant_combines_the_projects_indexes() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    fill(folder.path(), &[("a", 10_000), ("b", 1_000), ("c", 1_000)]).await?;
+    fill(folder.path(), &[("a", 10_000), ("b", 10_000), ("c", 1_000)]).await?;
     let dev = Dev::start(folder.path())?;
     let client = Client::of(&dev)?;
     eventually(async || {
@@ -102,7 +102,7 @@ async fn a_search_of_the_tenant_combines_the_projects_indexes() -> Result<()> {
         Ok(())
     })
     .await?;
-    for (project, build, is_found) in [("", 5, true), ("", 11_500, true), ("a", 5, true), ("b", 5, false)] {
+    for (project, build, is_found) in [("", 5, true), ("", 20_500, true), ("a", 5, true), ("b", 5, false)] {
         assert_eq!(
             search(&client, project, build).await?,
             Some(is_found),

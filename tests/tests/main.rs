@@ -25,6 +25,7 @@ mod fixture;
 mod follower_reads;
 mod forgetting;
 mod format_1;
+mod format_10;
 mod format_2;
 mod format_3;
 mod format_4;

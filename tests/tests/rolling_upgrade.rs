@@ -19,14 +19,6 @@ async fn edit(administrator: &Caller, change: Value) -> Result<Value> {
     administrator.call("POST /api/admin/projects", body).await
 }
 
-/// The released `waggle dev` has no list, so an upgrade would list only the projects that are in use by then.
-async fn list_all(dev: &Dev) -> Result<()> {
-    let all = json!({"changes": [{"action": "add", "name": "*"}], "confirm": true});
-    let operator = Caller::operator(dev)?;
-    operator.call("POST /api/admin/projects?tenant_id=dev", all).await?;
-    Ok(())
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn no_call_fails_and_replicas_stay_equal() -> Result<()> {
     let released = PathBuf::from(std::env::var_os("WAGGLE_OLD_BIN").context("run `make test-upgrade`")?);
@@ -117,7 +109,6 @@ async fn an_unfinished_upgrade_rolls_back_with_what_was_done_meanwhile() -> Resu
     restart_nodes(&mut cluster).await?;
     restart_gateway(&mut cluster).await?;
 
-    list_all(&cluster.dev).await?;
     let company = Company::start(&cluster.dev).await?;
     let (hana, ben) = (&company.hana, &company.colleague);
     let run = |arguments: &str| {
@@ -163,7 +154,6 @@ async fn an_unfinished_upgrade_rolls_back_with_what_was_done_meanwhile() -> Resu
     cluster.stop()
 }
 
-/// The released tenant has no list, so it shares every project, and a note without one reaches end users.
 #[tokio::test(flavor = "multi_thread")]
 async fn everybody_reads_what_they_read_before_and_no_feed_stalls() -> Result<()> {
     const WORDS: [&str; 6] = ["teal", "ochre", "mauve", "sepia", "umber", "coral"];
@@ -209,7 +199,7 @@ async fn everybody_reads_what_they_read_before_and_no_feed_stalls() -> Result<()
         Ok(all)
     };
     let before = found().await?;
-    ensure!(ida.finds("kettle", "sepia").await? && ben.finds("kettle", "umber").await?);
+    ensure!(!ida.finds("kettle", "sepia").await? && ben.finds("kettle", "umber").await?);
 
     restart_nodes(&mut cluster).await?;
     restart_gateway(&mut cluster).await?;
@@ -224,22 +214,13 @@ async fn everybody_reads_what_they_read_before_and_no_feed_stalls() -> Result<()
         hana.store("shop", &format!("The shop was {stage}")).await?;
         a.holds(&format!("shop was {stage}"), true).await?;
         unclaimed.store("Test Lab", &format!("The lab was {stage}")).await?;
-        assert_eq!(unclaimed.try_store("novel", "The hero dies").await?.0, 422);
-        hana.store("diary", &format!("The diary was {stage}")).await?;
+        hana.store(".personal", &format!("The diary was {stage}")).await?;
         ensure!(!ben.finds("diary", "diary was").await?);
         service.store("", &format!("The margin was {stage}")).await?;
         ensure!(!ida.finds("margin", "margin was").await?);
-        let unmasked = a
-            .store("depot", &format!("The depot used {token} when {stage}"))
-            .await?;
-        eventually(async || {
-            ben.finds("depot", &token)
-                .await?
-                .then_some(())
-                .context("the peer's note")
-        })
-        .await?;
-        a.tool("delete_node", json!({"node_id": unmasked})).await?;
+        let masked = a.store("depot", &format!("The depot used {token} when {stage}")).await?;
+        b.holds(&format!("[REDACTED:credentials] when {stage}"), true).await?;
+        a.tool("delete_node", json!({"node_id": masked})).await?;
         a.delivered_to("b").await?;
         b.delivered_to("a").await?;
         assert_eq!(b.feed("a").await?["quarantined"], 0);
@@ -265,7 +246,6 @@ async fn a_released_gateway_keeps_a_renamed_and_finished_project_restricted() ->
     restart_gateway(&mut cluster).await?;
     eventually(async || cluster.post("/api/admin/cluster/finalize-upgrade", &json!({})).await).await?;
 
-    list_all(&cluster.dev).await?;
     let company = Company::start(&cluster.dev).await?;
     let behind_old = |caller: &Caller| {
         let mut caller = caller.clone();
@@ -318,7 +298,6 @@ async fn a_released_site_and_this_one_exchange_data_before_and_after_finalizing(
     b.run("share a *").await?;
     restart_nodes(&mut cluster).await?;
     restart_gateway(&mut cluster).await?;
-    list_all(&cluster.dev).await?;
     for stage in ["upgraded", "finalized"] {
         for (from, to, name) in [(&a, &b, "old"), (&b, &a, "new")] {
             let id = from.store("p", &format!("The {name} site was {stage} first")).await?;

@@ -5,7 +5,7 @@ use std::fs;
 use anyhow::Result;
 use waggle_tests::workspace::root;
 
-use super::repository::{report, tracked_files};
+use super::repository::{read, report, tracked_files};
 
 /// A download address in a lock file, or the address of a package index in a setting.
 fn names_registry(line: &str) -> bool {
