@@ -40,7 +40,11 @@ async fn released_data_opens_whole_and_its_erased_text_is_masked_in_an_import() 
     )?;
     fixture.run(&dev, "import --documents --project guides vans.md")?;
     let admin = caller(&fixture, &dev, "/admin_key")?;
-    assert!(admin.finds("where do the vans park", "park in [REDACTED:erased]").await?);
+    assert!(
+        admin
+            .finds("where do the vans park", "park in [REDACTED:erased]")
+            .await?
+    );
     dev.stop()
 }
 

@@ -218,7 +218,9 @@ async fn everybody_reads_what_they_read_before_and_no_feed_stalls() -> Result<()
         ensure!(!ben.finds("diary", "diary was").await?);
         service.store("", &format!("The margin was {stage}")).await?;
         ensure!(!ida.finds("margin", "margin was").await?);
-        let masked = a.store("depot", &format!("The depot used {token} when {stage}")).await?;
+        let masked = a
+            .store("depot", &format!("The depot used {token} when {stage}"))
+            .await?;
         b.holds(&format!("[REDACTED:credentials] when {stage}"), true).await?;
         a.tool("delete_node", json!({"node_id": masked})).await?;
         a.delivered_to("b").await?;

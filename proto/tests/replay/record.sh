@@ -14,7 +14,13 @@ if [ "$1" -ge 10 ]; then
     done
     sed -i 's/^use waggle_domain::apply::apply;/use crate::recording as apply;/' \
         lib/domain/tests/{erasure,handoff,history,random_commands/sites}.rs node/documents/tests/shard.rs
-    exec env PROPTEST_CASES=4 cargo test -p waggle-domain -p waggle-documents --test integration --no-fail-fast -- --test-threads 1
+    # The tests of documents stay in format 9, and the searches have more cases than the log has room for.
+    sed -i 's/FormatVersion::NINTH/waggle_domain::base::format::FormatRange::SUPPORTED.highest/' node/documents/tests/shard.rs
+    sed -i 's/cases.max(600)/cases/' lib/domain/tests/random_commands/removals/search.rs
+    # Only what apply does is recorded, so a test may fail, as one does that must find a fault in so few cases.
+    PROPTEST_CASES=4 cargo test -p waggle-domain -p waggle-documents --test integration --no-fail-fast -- \
+        --test-threads 1 --skip moves:: --skip import:: --skip histories::one_ || [ -s "$LOG" ]
+    exit
 fi
 mkdir -p proto/tests/record
 if [ "$1" -lt 4 ]; then
