@@ -5,6 +5,7 @@ mod services;
 use std::io;
 use std::path::PathBuf;
 
+#[expect(clippy::print_stdout, reason = "Cargo reads a build script's output")]
 fn main() -> io::Result<()> {
     for folder in ["wire", "log"] {
         let mut files: Vec<PathBuf> = std::fs::read_dir(folder)?
