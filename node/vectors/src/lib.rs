@@ -64,6 +64,10 @@ impl Vectors {
         self.len
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.len == 0
+    }
+
     /// Rows in RAM, free ones included.
     pub fn resident_rows(&self) -> usize {
         self.owners.len() - self.stored
